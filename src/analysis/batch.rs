@@ -3,12 +3,17 @@
 //! A pod of a trace that is interrupted and begins again counts once, with the sum of its waits.
 //! Otherwise preemptions would make the mean look better.
 
+use std::ops::Range;
+
 use clustersim_base::ranks::percentile;
 use clustersim_base::{Duration, Map, Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind, Labels, Phase};
 use clustersim_scheduler::trace::{QUEUE_LABEL, TRACE_LABEL};
 
 use crate::model::{Model, Pod};
+
+/// The usual bound of the bounded slowdown.
+const SHORTEST_TASK: Duration = Duration::from_secs(10);
 
 /// How long some pods have waited for a node, or until their deletion or the end. Sorted.
 #[derive(Default)]
@@ -18,6 +23,10 @@ pub struct BatchPods {
     pub waits: Waits,
     /// Empty unless pods have queues.
     pub queues: SortedMap<Name, Waits>,
+    /// From the arrival of a pod until its end, or that of the run.
+    pub mean_completion: Duration,
+    /// The mean bounded slowdown.
+    pub mean_slowdown: f64,
     pub bound: usize,
     pub ended: usize,
     /// The position in [`Model::pods`] of the first attempt of each pod of a trace.
@@ -33,8 +42,23 @@ pub struct BatchPods {
 struct Task<'r> {
     queue: Option<&'r Name>,
     wait: Duration,
+    arrived: Time,
+    /// When its last attempt got a node, and when that attempt or the run ended.
+    last_attempt: Range<Time>,
     is_bound: bool,
     has_ended: bool,
+}
+
+impl Task<'_> {
+    fn completion(&self) -> Duration {
+        self.last_attempt.end.since(self.arrived)
+    }
+
+    /// Very short tasks would dominate the mean, so they count as [`SHORTEST_TASK`].
+    fn bounded_slowdown(&self) -> f64 {
+        let running = self.last_attempt.end.since(self.last_attempt.start).max(SHORTEST_TASK);
+        (self.completion().as_secs_f64() / running.as_secs_f64()).max(1.0)
+    }
 }
 
 impl Waits {
@@ -62,6 +86,13 @@ impl<'r> Model<'r> {
     #[doc(hidden)]
     pub fn queue_of(&self, pod: &Pod) -> Option<&'r Name> {
         self.labels_of(pod)?.get(QUEUE_LABEL)
+    }
+
+    /// The hash of the template from which a Deployment, StatefulSet or DaemonSet has made a pod.
+    #[doc(hidden)]
+    pub fn revision_of(&self, pod: &Pod) -> Option<&'r Name> {
+        let labels = self.labels_of(pod)?;
+        labels.get("pod-template-hash").or_else(|| labels.get("controller-revision-hash"))
     }
 
     fn is_batch(&self, pod: &Pod) -> bool {
@@ -99,6 +130,8 @@ impl BatchPods {
         let mut found = BatchPods {
             waits: Waits::default(),
             queues: SortedMap::new(),
+            mean_completion: Duration::ZERO,
+            mean_slowdown: 0.0,
             bound: 0,
             ended: 0,
             firsts_of_trace: Vec::new(),
@@ -106,7 +139,10 @@ impl BatchPods {
             first_arrival: Time::NEVER,
             last_end: Some(Time::ZERO),
         };
-        for task in found.tasks(model) {
+        let tasks = found.tasks(model);
+        found.mean_completion = Waits(tasks.iter().map(Task::completion).collect()).mean();
+        found.mean_slowdown = tasks.iter().map(Task::bounded_slowdown).sum::<f64>() / tasks.len().max(1) as f64;
+        for task in tasks {
             found.waits.0.push(task.wait);
             found.bound += usize::from(task.is_bound);
             found.ended += usize::from(task.has_ended);
@@ -136,6 +172,8 @@ impl BatchPods {
                 tasks.push(Task {
                     queue: model.queue_of(pod),
                     wait: Duration::ZERO,
+                    arrived: pod.created,
+                    last_attempt: pod.created..pod.created,
                     is_bound: false,
                     has_ended: false,
                 });
@@ -143,6 +181,8 @@ impl BatchPods {
             });
             let deleted = pod.deleted.map(|deleted| deleted.at);
             tasks[task].wait += pod.bound.map(|(at, _)| at).or(deleted).unwrap_or(model.end).since(pod.created);
+            let ended = pod.finished().or(deleted).unwrap_or(model.end);
+            tasks[task].last_attempt = pod.bound.map_or(ended, |(at, _)| at)..ended;
             tasks[task].is_bound |= pod.bound.is_some();
             tasks[task].has_ended = pod.phase.is_terminal();
             if is_of_trace && pod.is_interrupted() {

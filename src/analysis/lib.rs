@@ -22,6 +22,7 @@
 //! | [`deciding`] | the settings that decided about a harm |
 //! | [`difference`] | the harms of one run that another run lacks |
 //! | [`chance`] | the metrics that differ between two sets of runs, beyond chance |
+//! | [`options`] | which of several scenarios is better, in the outcomes for users |
 //!
 //! The crate has no files or pictures, and `report` words its results. Only a mechanism has its
 //! sentence beside its rule.
@@ -38,15 +39,18 @@ pub mod deciding;
 pub mod difference;
 pub mod failures;
 pub mod fleet;
+pub mod gpus;
 pub mod harms;
 pub mod incidents;
 pub mod jobs;
+mod kills;
 mod late_pulls;
 pub mod levels;
 pub mod mechanisms;
 pub mod members;
 pub mod metrics;
 pub mod model;
+pub mod options;
 pub mod origin;
 pub mod recovery;
 pub mod signs;

@@ -17,7 +17,7 @@ use crate::availability::{Shortage, shortages};
 use crate::buckets;
 pub use crate::buckets::Bucket;
 use crate::causes::links;
-use crate::origin::{Source, load_words};
+use crate::origin::{loads, ramps};
 
 /// Reports give the times of a longer run in days.
 const DAY: Duration = Duration::from_secs(86_400);
@@ -50,6 +50,8 @@ pub struct Model<'r> {
     pub steps: Vec<Step<'r>>,
     /// The description of each [`Origin::Load`](crate::origin::Origin::Load).
     pub(crate) loads: Map<usize, String>,
+    /// For each change of the load within a ramp: the position of the first change of that ramp.
+    pub(crate) ramps: Map<usize, usize>,
     /// When an autoscaler first chose to remove a node, or else the start.
     pub(crate) first_removal: Time,
     pub(crate) answer: std::sync::OnceLock<crate::harms::Answer>,
@@ -320,6 +322,7 @@ impl<'r> Model<'r> {
             failed_requests: Vec::new(),
             steps: steps(record),
             loads: loads(record),
+            ramps: ramps(record),
             batch: Default::default(),
             blames: Default::default(),
             answer: Default::default(),
@@ -671,12 +674,6 @@ fn top_level_workloads(record: &Record) -> Vec<Workload<'_>> {
         }
     }
     owned.into_iter().filter(|&(_, owned)| !owned).map(|(key, _)| Workload { key, steps: Vec::new() }).collect()
-}
-
-fn loads(record: &Record) -> Map<usize, String> {
-    let loads = record.notable_facts().filter(|(_, entry)| Source::of(&entry.fact) == Source::Load);
-    let roots = loads.filter(|(at, _)| links(record)[*at].1 as usize == *at);
-    roots.map(|(at, entry)| (at, load_words(record, entry))).collect()
 }
 
 /// The Service of a fact about requests.

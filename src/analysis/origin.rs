@@ -1,12 +1,14 @@
 //! What begins a chain of causes: a fault, a step, the request of a client, or the load.
 
-use clustersim_base::Time;
+use clustersim_base::{Map, Time};
+use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Setback, StepRole};
 use clustersim_protocol::wire::{Address, Hindrance};
 use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Impact};
 use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 
+use super::causes::links;
 use super::model::{Model, is_chosen_removal, path_name, service_of};
 
 pub use super::model::Step;
@@ -79,11 +81,34 @@ impl Source {
     }
 }
 
+/// The description of each fact with which the load begins a chain, by its position.
+pub(crate) fn loads(record: &Record) -> Map<usize, String> {
+    let loads = record.notable_facts().filter(|(_, entry)| Source::of(&entry.fact) == Source::Load);
+    let roots = loads.filter(|(at, _)| links(record)[*at].1 as usize == *at);
+    roots.map(|(at, entry)| (at, load_words(record, entry))).collect()
+}
+
+/// A ramp changes the load in many steps, which are one cause. Maps each to the first one.
+pub(crate) fn ramps(record: &Record) -> Map<usize, usize> {
+    let mut first_steps: Map<(&Key, Time), usize> = Map::default();
+    let mut all = Map::default();
+    for (position, entry) in record.notable_facts() {
+        if let (Subject::Object(service), Some(ramp)) = (&entry.fact.subject, entry.fact.ramp()) {
+            all.insert(position, *first_steps.entry((service, ramp.from)).or_insert(position));
+        }
+    }
+    all
+}
+
 /// What reports call the load with which this fact begins a chain.
-pub(crate) fn load_words(record: &Record, entry: &Entry) -> String {
+fn load_words(record: &Record, entry: &Entry) -> String {
     let key = if let Subject::Object(key) = &entry.fact.subject { Some(key) } else { service_of(record, entry) };
     let name = key.map(path_name).unwrap_or_default();
-    match &entry.fact.what {
+    let whole_ramp = entry
+        .fact
+        .ramp()
+        .map(|ramp| What::LoadChanged { before_milli: ramp.before_milli, rate_milli: ramp.rate_milli });
+    match whole_ramp.as_ref().unwrap_or(&entry.fact.what) {
         change @ What::LoadChanged { .. } => format!("the load on {name}, which {change}"),
         What::Starved { lack, by } => format!("the {lack} that {} used on {name}", path_name(by)),
         What::Autoscaled { .. } => format!("the metrics of the autoscaler {name}"),
@@ -110,7 +135,7 @@ impl Model<'_> {
             ) => Origin::Step(*step),
             (Source::Autoscaler, _) => Origin::Autoscaler,
             (Source::Client, _) => Origin::Client(root),
-            (Source::Load, _) => Origin::Load(root),
+            (Source::Load, _) => Origin::Load(self.ramps.get(&root).copied().unwrap_or(root)),
             (Source::Behaviour, _) => Origin::Behaviour,
             (Source::Fault | Source::Step | Source::Unknown, _) => Origin::Unknown,
         }

@@ -223,7 +223,7 @@ fn count_replacements<'m>(model: &Model, row: &mut Recovery, pods: impl Iterator
 
 /// Fills `ready_again`, `unavailable` and `down` from the shortages since `from`.
 fn measure_shortages(model: &Model, row: &mut Recovery, workload: usize, from: Time) {
-    let mut first = None;
+    let mut deciding = None;
     for (number, spans) in caused_by(model, row.origin, workload, from) {
         let pod_time = |span: &Span| u128::from(span.missing()) * u128::from(span.length().nanos());
         let all = &model.shortages(workload)[number].spans;
@@ -236,11 +236,14 @@ fn measure_shortages(model: &Model, row: &mut Recovery, workload: usize, from: T
             availability::shares(all).into_iter().filter(|(span, _)| !(model.record.has_reasons && is_other(*span)));
         row.unavailable += spans.iter().map(pod_time).sum::<u128>().min(own.map(|(_, share)| share).sum());
         row.down += availability::length(spans.iter().filter(|span| span.has == 0));
-        // The autoscaler's row stands for all its removals, so it recovers after the last one.
-        first = first.filter(|_| row.origin != Origin::Autoscaler).or(Some(number));
+        // A step or an autoscaler may take pods away several times, as one node follows another.
+        let is_repeated = matches!(row.origin, Origin::Autoscaler | Origin::Step(_));
+        if deciding.is_none() || is_repeated {
+            deciding = Some(number);
+        }
     }
     let is_steady = |shortage: &&Shortage| shortage.recovered_for.is_some_and(|time| time >= STEADY);
-    row.ready_again = first.and_then(|first| model.shortages(workload)[first..].iter().find(is_steady)?.until);
+    row.ready_again = deciding.and_then(|number| model.shortages(workload)[number..].iter().find(is_steady)?.until);
 }
 
 /// The parts of a workload's shortages since `from` that belong to a fault or step, each with the

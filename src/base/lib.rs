@@ -7,6 +7,7 @@
 
 pub mod agenda;
 pub mod digest;
+pub mod environment;
 pub mod go_duration;
 pub mod histogram;
 pub mod ids;

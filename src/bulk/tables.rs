@@ -6,6 +6,7 @@ use std::io;
 use std::ops::Range;
 
 use clustersim_analysis::Analysis;
+use clustersim_analysis::gpus::RequestedGpus;
 use clustersim_analysis::model::{PodState, position_of};
 use clustersim_base::{Duration, Time};
 use clustersim_simulator::engine::record::Sample;
@@ -44,10 +45,7 @@ pub fn pods(run: &Analysis, sheet: &mut Sheet<File>) -> io::Result<()> {
         row.number(u64::from(pod.restarts), 0).text(pod.end()).instant(run, pod.finished()).instant(run, pod.removed);
         row.text(pod.workload.map_or("", |workload| model.workloads[workload].key.kind().name()));
         match pod.requests {
-            Some(it) if it.gpu_milli % 1000 == 0 => {
-                row.resources(it.cpu_milli, it.memory_bytes).number(it.gpu_milli as u64 / 1000, 0)
-            }
-            Some(it) => row.resources(it.cpu_milli, it.memory_bytes).number(it.gpu_milli as u64, 3),
+            Some(it) => add_gpus(row.resources(it.cpu_milli, it.memory_bytes), Some(it.gpu_milli)),
             None => row.text("").text("").text(""),
         };
         sheet.add(&mut row)?;
@@ -94,6 +92,7 @@ pub fn nodes(run: &Analysis, sheet: &mut Sheet<File>) -> io::Result<()> {
     let model = &run.model;
     // Records up to 0.5.0 have the GPUs of neither pods nor nodes.
     let knows_gpus = model.pods.first().is_none_or(|pod| pod.requests.is_some());
+    let requested_gpus = RequestedGpus::new(model);
     let mut last = vec![None; model.nodes.len()];
     let mut row = Row::default();
     for (at, sample, numbers) in node_readings(run) {
@@ -102,7 +101,8 @@ pub fn nodes(run: &Analysis, sheet: &mut Sheet<File>) -> io::Result<()> {
                 continue;
             };
             let ready = if at < node.lifetime.end { node.status_at(at) } else { "" };
-            let now = (ready, pods, cpu, memory);
+            let gpu_milli = requested_gpus.at(number, at);
+            let now = (ready, pods, cpu, memory, gpu_milli);
             if last[number].replace(now) == Some(now) {
                 continue;
             }
@@ -112,10 +112,19 @@ pub fn nodes(run: &Analysis, sheet: &mut Sheet<File>) -> io::Result<()> {
                 true => (node.cpu_milli, node.memory_bytes, model.record.scenario.nodes[number].gpus),
                 false => (0, 0, 0),
             };
-            sheet.add(row.resources(cpu, memory).number(knows_gpus.then_some(gpus as u64), 0))?;
+            row.resources(cpu, memory).number(knows_gpus.then_some(gpus as u64), 0);
+            sheet.add(add_gpus(&mut row, knows_gpus.then_some(gpu_milli)))?;
         }
     }
     Ok(())
+}
+
+/// Only a part of a GPU has decimal places.
+fn add_gpus(row: &mut Row, milli: Option<i64>) -> &mut Row {
+    match milli.map(i64::unsigned_abs) {
+        Some(milli) if milli % 1000 == 0 => row.number(milli / 1000, 0),
+        other => row.number(other, 3),
+    }
 }
 
 /// When `nodes.csv` looks at which nodes, with the sample that holds then: at all nodes in each

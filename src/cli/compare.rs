@@ -23,10 +23,10 @@ use super::{Outcome, print_errors, print_out, saved};
 /// failed requests of both runs over time).
 ///
 /// With --seeds, it simulates both scenarios with each seed instead. It then prints and draws the
-/// difference of each metric with its confidence interval, and says which are worse or better.
+/// outcomes of both with their confidence intervals, and says which scenario is better.
 #[derive(Args)]
 #[command(after_help = "\
-Exit status: 0 all events of both runs are the same, or with --seeds no metric differs; 1 they differ; 2 a run, a \
+Exit status: 0 all events of both runs are the same, or with --seeds no outcome differs; 1 they differ; 2 a run, a \
 scenario or the command line is wrong; 3 the folder cannot be written.
 
 Examples:
@@ -60,6 +60,9 @@ pub struct Compare {
     /// Print JSON instead of text.
     #[arg(long)]
     json: bool,
+    /// With --seeds: also print the difference of each metric.
+    #[arg(long, short)]
+    verbose: bool,
     /// Write no picture.
     #[arg(long)]
     no_plots: bool,
@@ -169,7 +172,7 @@ impl Compare {
         if self.json {
             super::print_json(&comparison.json());
         } else {
-            print_out(&(comparison.text() + &place));
+            print_out(&(comparison.text(self.verbose) + &place));
         }
         Ok(comparison.equal())
     }

@@ -1,9 +1,9 @@
 //! The options for Compose files.
 
 use clap::Args;
+pub use clustersim_base::environment::shell_variable;
 use clustersim_scenario::compose::ComposeFiles;
 use clustersim_simulation::input::compose::Project;
-pub use clustersim_simulation::input::compose::shell_variable;
 
 /// The options that select the files and services of a Compose project.
 #[derive(Args, Clone, Default)]

@@ -17,13 +17,14 @@ use super::{Outcome, lacking, print_errors, print_out};
 
 /// Simulate scenarios and compare the results with recorded baselines.
 ///
-/// A baseline holds every metric and expectation of a scenario for several seeds. A metric differs
-/// if it has moved beyond chance and beyond its tolerance. The command prints each such metric as
-/// worse or better, and then the first second in which the runs of the first seed differ. An
-/// unchanged scenario needs only one run. --bless records the new results as the baseline.
+/// A baseline holds every metric and expectation of a scenario for several seeds. The scenario
+/// differs if an outcome has moved beyond chance and beyond its tolerance: availability, failed
+/// requests, the worst incident, latency, lost work, the time of a change or a job, or cost.
+/// Another metric counts only if a tolerance names it. An unchanged scenario needs only one run.
+/// --bless records the new results as the baseline.
 ///
 /// A baseline consists of two files, NAME.json and NAME.facts.zst. The default tolerance of most
-/// metrics is 2 %. "tolerance" in NAME.json sets others, as a percentage or in the metric's unit,
+/// outcomes is 5 %. "tolerance" in NAME.json sets others, as a percentage or in the metric's unit,
 /// and --bless keeps them: {"traffic.*": "10%", "fault1.*.ready_again_after": 5}. It also keeps
 /// "seed", which is the first seed, and whether "digest" is "ignore".
 #[derive(Args)]
@@ -80,6 +81,9 @@ pub struct Regress {
     /// Print JSON instead of text.
     #[arg(long)]
     json: bool,
+    /// Also print the metrics that are no outcomes, and the first events that differ.
+    #[arg(long, short)]
+    verbose: bool,
     /// Print no progress bar and no warnings.
     #[arg(long, short)]
     quiet: bool,
@@ -133,6 +137,13 @@ impl Regress {
                 for warning in &case.warnings {
                     eprintln!("warning: {warning}");
                 }
+                if !self.bless && case.has_old_outcomes() {
+                    eprintln!(
+                        "warning: the baseline of {} lacks availability, lost work and the cost of pods: bless the \
+                         unchanged scenario again",
+                        case.name
+                    );
+                }
                 if !self.bless && case.has_weak_baseline() {
                     eprintln!(
                         "warning: the baseline of {} has one seed, and lacks rollouts, latencies and waits: bless the \
@@ -160,7 +171,7 @@ impl Regress {
         if self.json {
             super::print_json(&json(&cases, &checks));
         } else {
-            print_out(&regress::text::suite(&cases, &checks, &self.bless_line()));
+            print_out(&regress::text::suite(&cases, &checks, &self.bless_line(), self.verbose));
         }
         if let Some(file) = &self.junit
             && let Err(error) = regress::junit::write(&cases, &checks, file)
@@ -222,7 +233,8 @@ fn json(cases: &[regress::Case], checks: &[Check]) -> serde_json::Value {
             "seed": case.seed,
             "seeds": check.seeds(),
             "result": result,
-            "details": regress::text::details(check),
+            "details": regress::text::details(check, true),
+            "table": check.changes().and_then(|changes| changes.table.as_ref()),
             "doubts": case.doubts(),
             "differences": check.differences().map_or_else(Vec::new, |differences| differences.json()),
         }));

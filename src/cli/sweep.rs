@@ -17,13 +17,13 @@ use super::{Outcome, lacking, print_errors, print_out, saved};
 
 /// Simulate a scenario with many seeds, on all cores.
 ///
-/// Writes sweep.csv (one row per run), summary.json and sweep.png. The summary has the median, p95,
-/// p99 and confidence interval of each recovery figure, how often each expectation passed, and for
-/// each failing seed the command that repeats its run. If a sweep is interrupted, the same command
-/// continues it.
+/// Prints the outcomes for users, such as availability and failed requests, and for each failing
+/// seed the command that repeats its run. Writes sweep.csv (one row per run), summary.json (the
+/// statistics of each metric), sweep.png and report.html. If a sweep is interrupted, the same
+/// command continues it.
 ///
-/// With --vary, it begins with the metrics in which each variation is better or worse than the
-/// first one, and also writes differences.csv and differences.png.
+/// With --vary, it prints one row for each option and says which is better. It also writes
+/// differences.csv and differences.png, which compare each option with the first.
 #[derive(Args)]
 #[command(after_help = "\
 Exit status: 0 all expectations and invariants passed with every seed; 1 some seed failed; 2 the scenario or the \
@@ -82,6 +82,9 @@ pub struct Reporting {
     /// Print only the commands for failing seeds and the digest, and no progress bar.
     #[arg(long, short)]
     quiet: bool,
+    /// Also print all metrics of each variation, with their names in sweep.csv.
+    #[arg(long, short, conflicts_with_all = ["json", "quiet"])]
+    verbose: bool,
     #[arg(long, help = slide::help(), value_name = "NAME")]
     figure: Option<String>,
     /// Write no picture.
@@ -122,7 +125,7 @@ impl Reporting {
             let lines: String = summary.failing.iter().map(|failing| format!("{}\n", failing.command)).collect();
             print_out(&format!("{lines}digest {}\n", summary.digest));
         } else {
-            let mut text = sweep::text::summary(summary);
+            let mut text = sweep::text::summary(summary, self.verbose);
             if let Some(place) = text.rfind("digest ") {
                 text.insert_str(place, &format!("results in {}\n", folder.display()));
             }

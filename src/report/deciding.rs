@@ -2,7 +2,7 @@
 
 pub use clustersim_analysis::deciding::{Effect, Setting};
 use clustersim_base::Time;
-use clustersim_base::words::tenths;
+use clustersim_base::words::{span, tenths};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Address;
 use clustersim_simulator::engine::record::Record;
@@ -72,6 +72,8 @@ fn consequence(record: &Record, effect: &Effect) -> String {
             format!("its pods stayed on {node} for {} s after it was tainted", tenths(*waited))
         }
         WaitsForExit => "the replacement of a pod that did not exit had to wait that long".to_owned(),
+        Kills(Some(needs)) => format!("containers that need {} to stop got SIGKILL first", span(*needs)),
+        Kills(None) => "containers that ignore SIGTERM got SIGKILL after that time".to_owned(),
         Restarts { container, after, .. } => {
             let after = after.map(|it| format!(" {} s after its start", tenths(it))).unwrap_or_default();
             format!("the kubelet ended the container {container}{after}")

@@ -83,6 +83,9 @@ pub use clustersim_analysis::Window;
 #[doc(hidden)]
 pub use clustersim_analysis::{availability, buckets, causes, chains, fleet, jobs, model, origin, recovery};
 use clustersim_base::words::count;
+use clustersim_objects::Kind;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_simulator::engine::record::HostResults;
 #[doc(hidden)]
 pub use failures::{Unexplained, unexplained};
@@ -127,11 +130,27 @@ pub trait Exporter {
 
 /// `6 nodes`, or `3 to 9 nodes` if a cloud changed their number.
 fn size(report: &Report) -> String {
-    let Some(fleet) = &report.fleet else { return count(report.model.nodes.len(), "node") };
-    match fleet.points.iter().map(|point| point.bill.nodes).min().filter(|least| *least < fleet.peak) {
-        Some(least) => format!("{least} to {} nodes", fleet.peak),
-        None => count(fleet.peak, "node"),
+    let (least, most) = match &report.fleet {
+        Some(fleet) => (fleet.points.iter().map(|point| point.bill.nodes).min().unwrap_or(fleet.peak), fleet.peak),
+        None => size_with_replacements(report),
+    };
+    if least < most { format!("{least} to {most} nodes") } else { count(most, "node") }
+}
+
+/// The number of nodes at the end, and the highest one. A node and its replacement are not two.
+fn size_with_replacements(report: &Report) -> (usize, usize) {
+    let all = report.model.nodes.len();
+    let mut present: usize = 0;
+    let mut most = 0;
+    for entry in report.model.record.notable_entries() {
+        if matches!(&entry.fact.subject, Subject::Object(key) if key.kind() == Kind::Node) {
+            present += usize::from(matches!(entry.fact.what, What::Created { .. }));
+            present = present.saturating_sub(usize::from(matches!(entry.fact.what, What::Removed { .. })));
+            most = most.max(present);
+        }
     }
+    let has_replacements = most < all && report.model.steps.iter().any(|step| step.role == StepRole::Drain);
+    if has_replacements && present > 0 { (present, most) } else { (all, all) }
 }
 
 /// `2 Docker hosts`, or one with this article.

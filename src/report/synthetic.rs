@@ -89,6 +89,7 @@ impl Story {
             at: at(millis),
             until: until.map(at),
             drawn: None,
+            entry: None,
         });
         let place = Subject::Place(Name::new(targets[0]));
         if let Some(until) = until {

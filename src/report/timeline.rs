@@ -34,7 +34,9 @@ pub fn text(record: &Record, at: Option<Time>) -> String {
         faults[skipped..skipped + shown].iter().map(|fault| (when(fault), printable(&fault.description))).collect();
     let width = rows.iter().map(|(when, _)| when.len()).max().unwrap_or(0);
     // The pictures use the same numbers.
-    let number = |index: usize| if faults.len() > 1 { format!(" {:<2}", skipped + index + 1) } else { String::new() };
+    let numbers = Vec::from_iter((skipped..skipped + shown).map(|position| faults[position].number(position)));
+    let digits = numbers.iter().map(String::len).fold(2, usize::max);
+    let number = |index: usize| if faults.len() > 1 { format!(" {:<digits$}", numbers[index]) } else { String::new() };
     let line = |index: usize, when: &str, what: &str| format!("  fault{}  {when:<width$}  {what}\n", number(index));
     let mut text: String = rows.iter().enumerate().map(|(index, (when, what))| line(index, when, what)).collect();
     if shown < faults.len() {

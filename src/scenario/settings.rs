@@ -468,6 +468,10 @@ fn value(text: &str, old: Option<&Node>) -> Node {
     Node::from_json(&match serde_json::from_str::<serde_json::Value>(text) {
         Ok(serde_json::Value::Number(_) | serde_json::Value::Bool(_)) if was_text => serde_json::Value::from(text),
         Ok(value) => value,
+        // A list or a map in the flow style of YAML, as in `zones=[a, b]`.
+        Err(_) if !was_text && text.starts_with(['[', '{']) => {
+            clustersim_manifest::parse_events(text).unwrap_or_else(|| text.into())
+        }
         Err(_) => serde_json::Value::from(text),
     })
 }

@@ -11,7 +11,8 @@
 //!
 //! Each module varies a scenario, loads it, simulates the plans on several threads, and reduces
 //! each record to the figures that it needs. It returns data or text, which `cli` prints.
-//! [`differences`] words and draws the comparisons over seeds, which three verbs share.
+//! [`options`] and [`differences`] word and draw the comparisons over seeds, which three verbs
+//! share.
 //!
 //! Invariants: results don't depend on the number of threads, and a simulated run can be repeated
 //! with `sim run` from its scenario, settings and seed.
@@ -23,6 +24,7 @@ pub mod differences;
 mod doubts;
 mod layout;
 pub mod minimize;
+pub mod options;
 pub mod regress;
 pub mod sizing;
 pub mod sweep;

@@ -237,12 +237,13 @@ fn one_sweep_compares_the_autoscalers() {
     let folder = tempfile::tempdir().unwrap();
     let (out, vary) = (folder.path().to_str().unwrap(), "--vary=autoscaling.use=none,clusterAutoscaler,karpenter");
     let text = output(&["sweep", SCENARIO, "--seeds=1..2", "--set=faults=[]", vary, "--out", out]);
-    let table = text.split_once("medians").unwrap().1.lines().take(4);
-    let table: Vec<Vec<&str>> = table.map(|line| line.split_whitespace().collect()).collect();
-    assert_eq!(table[0], ["cost", "node_hours", "pods_moved", "pending_pod_seconds"]);
-    assert_eq!(table[1][..4], ["none", "0.06", "0.33", "0"]);
-    let pending = |row: usize| table[row][4].parse::<f64>().unwrap();
-    assert!(pending(1) > 860.0 && pending(2) < 120.0 && pending(3) < 120.0, "{text}");
+    let table = Vec::from_iter(text.lines().skip_while(|line| !line.starts_with("  use ")));
+    assert!(table[0].ends_with("cost") && table.iter().any(|row| row.starts_with("  none ")), "{text}");
+    let rows = crate::tables::read(folder.path(), "sweep.csv");
+    let value = |row: usize, metric: &str| rows[row][&format!("all.{metric}")].parse::<f64>().unwrap();
+    assert_eq!(["cost", "node_hours", "pods_moved"].map(|it| (value(0, it) * 100.0).round()), [6.0, 33.0, 0.0]);
+    let pending = |option: usize| value(option, "pending_pod_seconds");
+    assert!(pending(0) > 860.0 && pending(1) < 120.0 && pending(2) < 120.0, "{text}");
 }
 
 #[test]

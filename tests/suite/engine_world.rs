@@ -276,6 +276,7 @@ impl Setting {
             lookup: None,
             area: Default::default(),
             drawn: None,
+            entry: None,
         };
         let faults: Vec<FaultPlan> = self.faults.iter().map(fault).collect();
         let plan = Plan {

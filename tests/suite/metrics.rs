@@ -16,16 +16,19 @@ fn json(arguments: &[&str]) -> Value {
 #[test]
 #[expect(clippy::disallowed_methods, reason = "UPDATE_GOLDENS rewrites the list")]
 fn the_manual_lists_the_table() {
-    let (path, rule) = ("docs/reference/metrics.md", "| --- | --- | --- | --- |\n");
+    let (path, rule) = ("docs/reference/metrics.md", "| --- | --- | --- | --- | --- |\n");
     let page = fs::read_to_string(path).unwrap();
     let mut expected = page[..page.rfind(rule).unwrap() + rule.len()].to_owned();
-    for row in Metric::listed().map(Metric::row) {
+    for metric in Metric::listed() {
+        let row = metric.row();
+        let outcome = metric.outcome().map_or("", |outcome| outcome.name());
         let better = match row.better {
             Better::Less => "less",
             Better::More => "more",
             Better::Neither => "neither",
         };
-        writeln!(expected, "| `{}` | {} | {better} | {} |", row.name, row.unit.name(), row.definition).unwrap();
+        writeln!(expected, "| `{}` | {} | {better} | {outcome} | {} |", row.name, row.unit.name(), row.definition)
+            .unwrap();
     }
     if std::env::var_os("UPDATE_GOLDENS").is_some() {
         fs::write(path, expected).unwrap();

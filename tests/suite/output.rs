@@ -152,7 +152,7 @@ fn a_sweep_counts_the_failed_requests_of_each_step_and_fault() {
     let scenario = file("drain-under-traffic");
     let sim = |arguments: &[&str]| sim(folder.path(), arguments);
     let scenario = scenario.to_str().unwrap();
-    let output = sim(&["sweep", scenario, "--seeds", "1..=2", "--figure", "failedRequests", "--out", "here"]);
+    let output = sim(&["sweep", scenario, "--seeds", "1..=2", "--figure", "failedRequests", "--out", "here", "-v"]);
     assert_eq!(output.status.code(), Some(1));
     let text = String::from_utf8(output.stdout).unwrap();
     assert_has(&text, "\n  all.default/web.failed_requests ");

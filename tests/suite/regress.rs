@@ -104,7 +104,7 @@ fn differences_within_the_tolerances_pass_and_blessing_keeps_the_tolerances() {
     edit(folder.path(), |baseline| baseline["tolerance"]["fault1.detected_after"] = json!(9));
     let (status, told) = seen(&planted, folder.path());
     assert_eq!(status, Some(1));
-    assert!(told.contains("1 metric is better (") && told.contains("fault1.detected_after"), "{told}");
+    assert!(told.contains("better in power loss of worker-3: detected ("), "{told}");
     let kept = |folder: &Path| -> Value {
         serde_json::from_slice(&fs::read(folder.join("base/node-failure.json")).unwrap()).unwrap()
     };
@@ -126,7 +126,7 @@ fn a_new_baseline_ignores_the_digest_and_still_explains_differences() {
     let object = r#"workload[2]={"manifest":{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"more"}}}"#;
     let (status, told) = seen(&[&CHECK[..], &["--set", object]].concat(), folder.path());
     assert_eq!(status, Some(0), "{told}");
-    let (status, told) = seen(&[&CHECK[..], &["--set", PLANTED]].concat(), folder.path());
+    let (status, told) = seen(&[&CHECK[..], &["--set", PLANTED, "--verbose"]].concat(), folder.path());
     assert_eq!(status, Some(1), "{told}");
     assert!(told.contains("first difference in second") && !told.contains("digest"), "{told}");
 }
@@ -321,7 +321,7 @@ fn golden(name: &str, is: &str) {
 #[test]
 fn a_slower_recovery_from_a_step_is_found_without_the_digest() {
     let folder = tempfile::tempdir().unwrap();
-    let regress = |more: &str| seen(&["regress", "drain", "--baselines=base", more], folder.path());
+    let regress = |more: &str| seen(&["regress", "drain", "--baselines=base", "--verbose", more], folder.path());
     assert_eq!(seen(&["regress", "drain", "--baselines=base", "--bless", FEW_SEEDS], folder.path()).0, Some(0));
     assert_eq!(regress("--quiet").0, Some(0));
     let (status, told) = regress(r#"--set=behaviours={"web":{"readyAfter":{"constant":"15s"}}}"#);

@@ -35,7 +35,9 @@ fn contents(folder: &Path) -> Vec<(String, String)> {
         if path.is_dir() {
             found.extend(contents(&path));
         } else if name.ends_with(".html") {
-            found.push((name, crate::page::unpacked(&path)));
+            // The page of a sweep has its text, and no packed data.
+            let html = fs::read_to_string(&path).unwrap();
+            found.push((name, if html.contains("<script") { crate::page::unpacked(&path) } else { html }));
         } else if !name.ends_with(".png") {
             let bytes = fs::read(&path).unwrap();
             let bytes = zstd::decode_all(&bytes[..]).unwrap_or(bytes);

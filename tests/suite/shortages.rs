@@ -2,7 +2,7 @@
 //! Each is compared with the periods that this file derives from the facts.
 
 use clustersim_analysis::metrics::HarmKind;
-use clustersim_base::words::{tenths, tenths_of};
+use clustersim_base::words::tenths_of;
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -68,7 +68,11 @@ fn assert_reports_agree(record: &Record, lacked: &Lacked, name: &str) -> f64 {
     let is_near = |column: usize, nanos: u128| cell(column).is_some_and(|it| (it - seconds(nanos)).abs() < 0.002);
     assert!(is_near(9, lacked.pod_nanos) && is_near(10, lacked.down.nanos().into()), "{all}");
     assert!(summary.contains(&format!(" {}", tenths_of(lacked.pod_nanos))), "{all}");
-    assert!(lacked.down == Duration::ZERO || summary.contains(&format!(" {} s", tenths(lacked.down))), "{all}");
+    // The summary has one size for an outage: the real one, which includes the time until it is seen.
+    let outage = report.measures().all.get(&(HarmKind::SecondsWithoutPods, name.to_owned()));
+    let is_told =
+        summary.contains("no ready pod") && outage.is_some_and(|it| it.amount.value + 0.5 >= lacked.down.as_secs_f64());
+    assert!(lacked.down == Duration::ZERO || is_told, "{all}");
     assert_eq!(summary.contains("pods available at the end"), lacked.is_open, "{all}");
     if lacked.is_open {
         assert_eq!(cell(8), None, "{all}");

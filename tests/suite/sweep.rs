@@ -20,7 +20,7 @@ const SHORT: [&str; 5] = [
 /// An expectation that never holds.
 const FAILS: &str =
     r#"expectations=[{"description":"no node is lost","atEnd":true,"nodeReady":{"node":"worker-3","ready":true}}]"#;
-const FILES: [&str; 4] = ["summary.json", "sweep.csv", "sweep.png", "sweep.svg"];
+const FILES: [&str; 5] = ["report.html", "summary.json", "sweep.csv", "sweep.png", "sweep.svg"];
 
 fn planned(vary: &[&str], more: &[&str]) -> Sweep {
     let owned = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
@@ -47,7 +47,7 @@ fn the_number_of_threads_does_not_change_the_files() {
     let (one, two) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let files = whole(&plan, one.path(), 1);
     assert!(files == whole(&plan, two.path(), 2));
-    let table = text(&files[1]);
+    let table = text(&files[2]);
     assert_eq!(table.lines().count(), 13);
     assert!(
         table.starts_with(

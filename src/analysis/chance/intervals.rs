@@ -4,11 +4,11 @@
 use clustersim_base::maths::{exp, ln, sqrt};
 use distrs::StudentsT;
 
-pub(super) fn mean(values: &[f64]) -> f64 {
+pub(crate) fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len().max(1) as f64
 }
 
-fn sorted(values: &[f64]) -> Vec<f64> {
+pub(super) fn sorted(values: &[f64]) -> Vec<f64> {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
     sorted
@@ -21,7 +21,7 @@ pub(super) fn median(values: &[f64]) -> f64 {
 }
 
 /// Student's interval. There must be two values.
-pub(super) fn of_mean(values: &[f64], tail: f64) -> (f64, f64) {
+pub(crate) fn of_mean(values: &[f64], tail: f64) -> (f64, f64) {
     let count = values.len() as f64;
     let mean = mean(values);
     let variance = values.iter().map(|value| (value - mean) * (value - mean)).sum::<f64>() / (count - 1.0);

@@ -2,8 +2,8 @@
 
 use super::intervals::{self, mean, median};
 use super::samples::{EXPECTATION, Pair};
-use super::{FEWEST_SEEDS, Judgement, Shift, Statistic};
-use crate::metrics::{ALWAYS, Metric, ONE, Observation, Tolerance, Unit};
+use super::{FEWEST_SEEDS, Judgement, Role, Shift, Statistic};
+use crate::metrics::{ALWAYS, Metric, ONE, Observation, Unit};
 
 /// A difference in fewer seeds is within chance, whatever its size.
 const FEWEST_DIFFERENCES: usize = 4;
@@ -11,9 +11,9 @@ const FEWEST_DIFFERENCES: usize = 4;
 const SUSPICION: f64 = 0.05;
 
 pub(super) struct Question<'p> {
-    pair: &'p Pair,
+    pub pair: &'p Pair,
     pub statistic: Statistic,
-    tolerance: Tolerance,
+    role: Role,
     /// The positions of the seeds that have a number on both sides.
     seeds: Vec<usize>,
     was: Vec<f64>,
@@ -23,12 +23,12 @@ pub(super) struct Question<'p> {
 
 impl Statistic {
     /// The number with which a seed counts. `None` if it does not.
-    fn number(self, observation: Observation) -> Option<f64> {
+    pub(super) fn number(self, observation: Observation, unit: Unit) -> Option<f64> {
         let share = |counts: bool| if counts { ONE as f64 } else { 0.0 };
         match self {
             Statistic::Never => Some(share(observation == Observation::Never)),
             Statistic::Exists => Some(share(observation != Observation::Absent)),
-            Statistic::Occurs => observation.value().map(|value| share(value > 0)),
+            Statistic::Occurs => observation.value().map(|value| share(unit.magnitude(value) > 0)),
             Statistic::Mean | Statistic::Median => observation.value().map(|value| value as f64),
         }
     }
@@ -36,23 +36,24 @@ impl Statistic {
 
 impl<'p> Question<'p> {
     /// The questions about a figure, the most telling first.
-    pub fn about(pair: &'p Pair, tolerance: Tolerance) -> Vec<Question<'p>> {
+    pub fn about(pair: &'p Pair, role: Role) -> Vec<Question<'p>> {
         let all = [Statistic::Never, Statistic::Exists, Statistic::Occurs, Statistic::Mean, Statistic::Median];
-        all.into_iter().map(|statistic| Question::new(pair, statistic, tolerance)).filter(Question::applies).collect()
+        all.into_iter().map(|statistic| Question::new(pair, statistic, role)).filter(Question::applies).collect()
     }
 
-    fn new(pair: &'p Pair, statistic: Statistic, tolerance: Tolerance) -> Question<'p> {
+    fn new(pair: &'p Pair, statistic: Statistic, role: Role) -> Question<'p> {
         let mut question = Question {
             pair,
             statistic,
-            tolerance,
+            role,
             seeds: Vec::new(),
             was: Vec::new(),
             is: Vec::new(),
             differences: Vec::new(),
         };
+        let unit = pair.is.metric.unit();
         for (seed, (was, is)) in pair.was.values.iter().zip(&pair.is.values).enumerate() {
-            if let Some((was, is)) = statistic.number(*was).zip(statistic.number(*is)) {
+            if let Some((was, is)) = statistic.number(*was, unit).zip(statistic.number(*is, unit)) {
                 question.seeds.push(seed);
                 question.was.push(was);
                 question.is.push(is);
@@ -87,9 +88,9 @@ impl<'p> Question<'p> {
 
     /// Whether the figure would differ if all its differences had one sign. Only such questions can
     /// give a false alarm. This ignores the signs, so it does not favour an answer.
-    pub fn can_differ(&self) -> bool {
+    pub fn can_give_alarm(&self) -> bool {
         let sizes = Vec::from_iter(self.differences.iter().map(|difference| difference.abs()));
-        self.differing() >= FEWEST_DIFFERENCES && self.exceeds_tolerance(self.summary(&sizes))
+        self.role.decides && self.differing() >= FEWEST_DIFFERENCES && self.exceeds_tolerance(self.summary(&sizes))
     }
 
     fn exceeds_tolerance(&self, distance: f64) -> bool {
@@ -99,8 +100,8 @@ impl<'p> Question<'p> {
             Statistic::Occurs => self.size_of_occurrence(),
             Statistic::Mean | Statistic::Median => distance,
         };
-        let share = self.tolerance.share as f64 / ONE as f64;
-        size > self.tolerance.amount as f64 && distance > share * self.old_magnitude()
+        let share = self.role.tolerance.share as f64 / ONE as f64;
+        size > self.role.tolerance.amount as f64 && distance > share * self.old_magnitude()
     }
 
     /// The amount against which a difference is small or large.
@@ -113,7 +114,8 @@ impl<'p> Question<'p> {
     fn size_of_occurrence(&self) -> f64 {
         let mut sizes = Vec::new();
         for (seed, _) in self.seeds.iter().zip(&self.differences).filter(|(_, difference)| **difference != 0.0) {
-            let [was, is] = [&self.pair.was, &self.pair.is].map(|side| side.values[*seed].value());
+            let [was, is] = [&self.pair.was, &self.pair.is]
+                .map(|side| side.values[*seed].value().map(|it| side.metric.unit().magnitude(it)));
             sizes.extend(was.max(is).map(|size| size as f64));
         }
         mean(&sizes)
@@ -136,23 +138,25 @@ impl<'p> Question<'p> {
         self.interval(tail).map(|(low, high)| low.max(-high)).filter(|size| *size > 0.0)
     }
 
-    /// Whether an expectation that held in every seed now fails in some. The user has stated it, so
-    /// it is tested alone, and not as one of many figures.
+    /// Whether an expectation that held in every seed now fails in some.
     fn breaks_an_expectation(&self) -> bool {
         self.pair.is.metric == EXPECTATION && self.was.iter().all(|failed| *failed == 0.0)
     }
 
+    fn matters(&self, tail: f64) -> bool {
+        self.certain_size(tail).is_some_and(|size| self.exceeds_tolerance(size))
+    }
+
     fn judgement(&self, difference: f64, tail: f64) -> Judgement {
-        let matters = |tail: f64| self.certain_size(tail).is_some_and(|size| self.exceeds_tolerance(size));
         let direction = self.statistic.direction(self.pair.is.metric, difference > 0.0);
         let is_much_worse = direction == Judgement::Worse && 2.0 * difference.abs() >= self.old_magnitude();
         if self.differing() == 0 {
             Judgement::Same
-        } else if matters(tail) {
+        } else if self.matters(tail) {
             direction
-        } else if self.breaks_an_expectation() && matters(SUSPICION) {
-            Judgement::Worse
-        } else if is_much_worse && matters(SUSPICION) {
+        } else if (self.breaks_an_expectation() && self.exceeds_tolerance(difference))
+            || (is_much_worse && self.matters(SUSPICION))
+        {
             Judgement::Suspect
         } else if self.certain_size(tail).is_some() {
             Judgement::Tolerated
@@ -175,7 +179,9 @@ impl<'p> Question<'p> {
         let difference = self.summary(&self.differences);
         Shift {
             name: self.pair.is.name.clone(),
-            source: self.pair.source.clone(),
+            words: self.pair.words.clone(),
+            outcome: self.role.outcome,
+            decides: self.role.decides,
             metric: self.pair.is.metric,
             statistic: self.statistic,
             seeds: self.seeds.len(),
@@ -184,6 +190,8 @@ impl<'p> Question<'p> {
             difference: whole(difference),
             interval: self.interval(tail).map(|(low, high)| (whole(low), whole(high))),
             judgement: self.judgement(difference, tail),
+            is_likely: self.matters(SUSPICION),
+            size_tendency: None,
             example: self.example(difference),
         }
     }

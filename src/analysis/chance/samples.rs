@@ -2,7 +2,7 @@
 
 use clustersim_base::{Map, Order, Set, SortedMap};
 
-use crate::metrics::{HarmKind, Metric, ONE, Observation, Readings, Source, figures};
+use crate::metrics::{HarmKind, Metric, ONE, Observation, OutcomeKind, Readings, Source, figures};
 
 /// The figure of an expectation is 1 in the seeds in which it fails.
 pub const EXPECTATION: Metric = Metric::Harm(HarmKind::FailedExpectation);
@@ -28,8 +28,16 @@ pub struct Series {
 pub(super) struct Pair {
     pub was: Series,
     pub is: Series,
-    /// The description of its fault, step or expectation.
+    pub words: FigureName,
+    pub outcome: Option<OutcomeKind>,
+}
+
+/// The parts of a figure's name, for people.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct FigureName {
+    /// The description of its fault, step or expectation. `None` for the whole run.
     pub source: Option<String>,
+    pub subject: Option<String>,
 }
 
 impl Series {
@@ -69,28 +77,49 @@ impl Samples {
         self.series.push(series);
     }
 
-    /// Whether the expectation at this position holds in some seeds only.
-    pub fn expectation_varies(&self, position: usize) -> bool {
-        let name = Samples::name_of_expectation(position);
-        self.series.iter().any(|series| series.name == name && series.values.iter().any(|it| *it != series.values[0]))
-    }
-
     /// The source with which the name of a figure begins.
     fn source_of<'s>(&self, series: &'s Series) -> Option<&'s str> {
         let mut beginnings = series.name.match_indices('.').map(|(end, _)| &series.name[..end]);
         beginnings.find(|beginning| self.sources.contains_key(*beginning))
     }
 
-    /// `None` if the name of the figure says it all.
-    fn description_of(&self, series: &Series) -> Option<String> {
-        let source = self.source_of(series)?;
-        self.sources.get(source).filter(|words| *words != source).cloned()
+    /// Takes the name of a figure apart. Baselines have only names.
+    pub fn words(&self, series: &Series) -> FigureName {
+        let name = series.name.as_str();
+        if series.metric.is_total() {
+            let parts = series.metric.name().split_once("{}");
+            let subject = parts.and_then(|(before, after)| name.strip_prefix(before)?.strip_suffix(after));
+            return FigureName { source: None, subject: subject.map(str::to_owned) };
+        }
+        let source = self.source_of(series).or(name.split('.').next()).unwrap_or_default();
+        let rest = name[source.len()..].strip_suffix(series.metric.name()).unwrap_or_default().trim_matches('.');
+        let description = self.sources.get(source).map_or(source, String::as_str);
+        FigureName {
+            source: (source != Source::All.name()).then(|| description.to_owned()),
+            subject: (!rest.is_empty()).then(|| rest.to_owned()),
+        }
+    }
+
+    /// Whether the runs have the shares and rates of [`Metric::NEWER`].
+    pub fn has_shares(&self) -> bool {
+        self.series.iter().any(|series| Metric::NEWER.contains(&series.metric))
+    }
+
+    /// The outcome that a figure measures. The parts of a sum, by their causes, only explain it.
+    pub fn outcome(&self, series: &Series, has_shares: bool) -> Option<OutcomeKind> {
+        // A step is not over until the pods that it has taken away are back.
+        if series.metric == Metric::ReadyAgain && series.name.starts_with("step") {
+            return Some(OutcomeKind::ChangeTime);
+        }
+        let outcome = if has_shares { series.metric.outcome() } else { series.metric.outcome_without_shares() };
+        outcome.filter(|_| series.metric == EXPECTATION || self.words(series).source.is_none())
     }
 
     /// All figures of either side. Those that only `old` has come last.
     pub(super) fn paired_with(&self, old: &Samples) -> Vec<Pair> {
         let former_sources = self.sources_in(old);
         let mut unpaired: Map<&str, &Series> = old.series.iter().map(|series| (series.name.as_str(), series)).collect();
+        let has_shares = self.has_shares() || old.has_shares();
         let mut pairs = Vec::new();
         for is in &self.series {
             let source = self.source_of(is);
@@ -102,11 +131,17 @@ impl Samples {
             pairs.push(Pair {
                 was: was.cloned().unwrap_or_else(|| is.absent()),
                 is: is.clone(),
-                source: self.description_of(is),
+                words: self.words(is),
+                outcome: self.outcome(is, has_shares),
             });
         }
         for was in old.series.iter().filter(|series| unpaired.contains_key(series.name.as_str())) {
-            pairs.push(Pair { was: was.clone(), is: was.absent(), source: old.description_of(was) });
+            pairs.push(Pair {
+                was: was.clone(),
+                is: was.absent(),
+                words: old.words(was),
+                outcome: old.outcome(was, has_shares),
+            });
         }
         pairs
     }

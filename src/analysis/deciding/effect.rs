@@ -38,6 +38,9 @@ pub enum Effect {
         waited: Duration,
     },
     WaitsForExit,
+    /// The grace period has ended before the time that a container needs to stop. `None` if it
+    /// ignores SIGTERM.
+    Kills(Option<Duration>),
     /// The startup or liveness probe of a container, which had run for this long.
     Restarts {
         is_startup: bool,
@@ -65,7 +68,7 @@ impl Effect {
             DropsLateRuns => "startingDeadlineSeconds",
             DefersTemplate { .. } => "updateStrategy",
             Tolerates { .. } => "tolerationSeconds",
-            WaitsForExit => "terminationGracePeriodSeconds",
+            WaitsForExit | Kills(_) => "terminationGracePeriodSeconds",
             Restarts { is_startup: true, .. } => "startupProbe",
             Restarts { is_startup: false, .. } => "livenessProbe",
             Of(mechanism) => mechanism.setting.as_ref().map_or("", |(field, _)| field),

@@ -13,7 +13,7 @@ use super::{Effect, Search};
 use crate::availability::{SLOW, Span, length};
 use crate::causes::cause;
 use crate::mechanisms::{Mechanism, MechanismKind};
-use crate::model::{Model, Pod};
+use crate::model::Pod;
 
 /// A shorter wait or outage is not worth another setting. Proxies follow an endpoint in less.
 const BRIEF: Duration = Duration::from_secs(10);
@@ -79,10 +79,8 @@ impl<'r> Search<'_, 'r> {
                 let value = own.and_then(|it| it.toleration_seconds).map(|seconds| seconds.to_string());
                 self.add(key, value, Effect::Tolerates { node: node.name().into(), waited }, deleted.at, &[key]);
             }
-            if let Some((grace, _)) =
-                model.killed_after_grace(pod).filter(|(grace, _)| waits && *grace >= BRIEF.as_secs())
-            {
-                self.add(key, Some(grace.to_string()), Effect::WaitsForExit, deleted.at, &[key]);
+            if let Some(kill) = model.grace_kill(pod).filter(|kill| waits && kill.grace_seconds >= BRIEF.as_secs()) {
+                self.add(key, Some(kill.grace_seconds.to_string()), Effect::WaitsForExit, deleted.at, &[key]);
             }
             let fails = |new: &Pod| new.created >= deleted.at && (new.ready.is_none() || new.restarts > 0);
             let is_update = |(_, it): &(usize, &Entry)| *it.fact.change() == Change::Template && is_about(it, key);
@@ -134,20 +132,6 @@ impl<'r> Search<'_, 'r> {
                 self.add_mechanism(mechanism, first, &[&workload, service]);
             }
         }
-    }
-}
-
-impl Model<'_> {
-    /// The grace period of a deleted pod, and the time at which it was killed for exceeding that.
-    pub(crate) fn killed_after_grace(&self, pod: &Pod) -> Option<(u64, Time)> {
-        let (facts, deleted) = (&self.record.facts, pod.deleted?);
-        let What::DeletionMarked { grace_seconds, .. } = facts[deleted.fact].fact.what else { return None };
-        let due = deleted.at + Duration::from_secs(grace_seconds);
-        let is_kill =
-            |it: &&Entry| matches!(it.fact.what, What::ContainerExited { code: 137, out_of_memory: None, .. });
-        let exit =
-            pod.exits.iter().map(|exit| &facts[*exit]).find(|it| is_kill(it) && (due..due + BRIEF).contains(&it.at))?;
-        Some((grace_seconds, exit.at))
     }
 }
 

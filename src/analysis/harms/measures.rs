@@ -93,6 +93,7 @@ impl Measures {
         self.floors(&facts);
         self.denied_calls(model);
         self.containers(model, &facts);
+        self.killed_pods(model);
         self.control_plane(model);
     }
 

@@ -17,7 +17,7 @@ use clustersim_protocol::wire::reasons::StepRole;
 
 use super::Measure;
 use super::measures::{BRIEF, Measures};
-use super::minutes::{MAX_FAILED, RequestSeconds};
+use super::minutes::{MAX_FAILED, RequestSeconds, Requests};
 use super::pod_facts::PodFacts;
 use crate::origin::Origin;
 use HarmKind::*;
@@ -41,7 +41,7 @@ impl Measures {
             let counted = &buckets::within(buckets, since, Time::NEVER);
             let measure = self.count_of(FailedRequests, service, counted.iter().map(|it| f64::from(it.failed())).sum());
             describe(measure, counted);
-            if measure.is_harm && !has_bad_minute(counted, since.max(model.start)) {
+            if measure.is_harm && !worst_minute(counted, since.max(model.start)).are_too_many(MAX_FAILED) {
                 measure.make_dip();
             }
             let own = Vec::from_iter(failures.get(service).into_iter().flatten().filter(|failed| failed.at > since));
@@ -73,6 +73,12 @@ impl Measures {
         }
     }
 
+    /// The requests of the minute with the most failures, after the installation.
+    pub(crate) fn worst_minute(&self, model: &Model, traffic: &Traffic) -> Requests {
+        let since = self.services.get(traffic.service).map_or(model.start, |(since, _)| model.start.max(*since));
+        worst_minute(&traffic.buckets, since)
+    }
+
     /// The operations of etcd's own clients. Their facts are sums, which name no cause.
     pub(super) fn operations(&mut self, analysis: &Analysis) {
         let measure = self.count(FailedRequests, "etcd", analysis.clients.sum(Bucket::failed) as f64);
@@ -84,8 +90,8 @@ impl Measures {
     }
 }
 
-fn has_bad_minute(buckets: &[Bucket], begin: Time) -> bool {
-    RequestSeconds::new(buckets, begin).worst_minute(&RequestSeconds::default(), MAX_FAILED).are_too_many(MAX_FAILED)
+fn worst_minute(buckets: &[Bucket], begin: Time) -> Requests {
+    RequestSeconds::new(buckets, begin).worst_minute(&RequestSeconds::default(), MAX_FAILED)
 }
 
 fn answered_seconds(buckets: &[&Bucket]) -> u64 {

@@ -1,6 +1,6 @@
 //! Measures the harm to Jobs, and to pods that no controller creates again.
 
-use clustersim_base::{Set, Time};
+use clustersim_base::{Set, SortedMap, Time};
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::reasons::StepRole;
 
@@ -10,6 +10,7 @@ use super::sizes::is_brought_by_step;
 use crate::availability::SLOW;
 use crate::batch::BatchPods;
 use crate::jobs::{Job, JobResult};
+use crate::kills::GraceKill;
 use crate::metrics::HarmKind::*;
 use crate::model::{Model, Pod, PodState};
 use crate::origin::Origin;
@@ -97,6 +98,25 @@ impl Measures {
                 lost.cases.push((at, pod.key.clone()));
                 lost.lasts = true;
             }
+        }
+    }
+
+    /// A kill is harm if the program was finishing its work. If it only ignored SIGTERM, it is a
+    /// dip, because nothing says that it had any.
+    pub(super) fn killed_pods(&mut self, model: &Model) {
+        let mut by_owner: SortedMap<&Key, Vec<GraceKill>> = SortedMap::new();
+        for pod in model.pods.iter().filter(|pod| pod.deleted.is_some_and(|it| it.at >= self.scope.since)) {
+            if let Some(kill) = model.grace_kill(pod) {
+                let owner = pod.workload.map_or(pod.key, |workload| model.workloads[workload].key);
+                by_owner.entry(owner).or_default().push(kill);
+            }
+        }
+        for (owner, mut kills) in by_owner {
+            let is_dip = kills.iter().all(|kill| kill.needs.is_none());
+            kills.retain(|kill| is_dip || kill.needs.is_some());
+            let measure = self.count_of(KilledPods, owner, kills.len() as f64).shown_by(model, Some(kills[0].fact));
+            measure.is_dip = is_dip;
+            measure.cases = kills.iter().map(|kill| (kill.at, owner.clone())).collect();
         }
     }
 

@@ -3,8 +3,9 @@
 use super::{Failure, Found};
 
 pub fn find(failure: &Failure) -> Option<Found> {
-    let (grace, killed) = failure.model.killed_after_grace(failure.pod)?;
-    if failure.cause?.at != killed {
+    let kill = failure.model.grace_kill(failure.pod)?;
+    let grace = kill.grace_seconds;
+    if failure.cause?.at != kill.at {
         return None;
     }
     let name = failure.name();

@@ -156,7 +156,7 @@ impl<'a, 'r> Search<'a, 'r> {
         };
         let mut settings = self.answer.settings.iter().filter(is_own);
         // A probe that kills comes before the back-off that follows.
-        if harm.kind != HarmKind::FailedRequests
+        if !matches!(harm.kind, HarmKind::FailedRequests | HarmKind::KilledPods)
             && harm.measure.obstacle.is_none()
             && let Some(probe) = settings.clone().find(|setting| matches!(setting.effect, Effect::Restarts { .. }))
         {
@@ -227,6 +227,7 @@ impl<'a, 'r> Search<'a, 'r> {
             SecondsWithoutEndpoints if harm.measure.has_never_served => Some(Means::NoReadyPod),
             SecondsWithoutEndpoints | DeadEndpointSeconds | BelowBudgetSeconds | BelowStrategySeconds => None,
             LeaderlessSeconds => refusal(model, entry?),
+            KilledPods => grace_period(model, harm).map(Means::Setting),
             SlowSeconds | MissedRuns | LateRuns | LeaderChanges | FullSeconds | PendingPods | WantedPods | Nodes
             | Dollars | StepSeconds | DeletedPods | NeedlessPods => None,
         }
@@ -330,6 +331,19 @@ impl<'a, 'r> Search<'a, 'r> {
         ) || matches!(setback, Setback::Errors { .. } | Setback::Slow { .. });
         if has_path || has_own_words { Some(Means::Requests(fact, behind.map(Box::new))) } else { behind }
     }
+}
+
+/// The setting that has killed pods.
+fn grace_period(model: &Model, harm: &Harm) -> Option<Setting> {
+    let (owner, fact) = (harm.measure.object.as_ref()?, harm.measure.fact?);
+    let kill = model.grace_kill(model.pods.iter().find(|pod| pod.exits.contains(&fact))?)?;
+    Some(Setting {
+        of: Subject::Object(owner.clone()),
+        value: Some(kill.grace_seconds.to_string()),
+        effect: Effect::Kills(kill.needs),
+        at: kill.at,
+        harmed: vec![owner.clone()],
+    })
 }
 
 impl Answer {

@@ -189,7 +189,7 @@ pub fn figures(runs: &[impl AsRef<Readings>]) -> Vec<Figure> {
         for (name, values) in &run.values {
             let Some(metric) = Metric::named(name) else { continue };
             // The columns of `sweep.csv` that are older than these keep their places.
-            let is_newer = Metric::OF_INCIDENTS.contains(&metric);
+            let is_newer = Metric::NEWER.contains(&metric);
             others.extend(values.keys().map(|it| (total_order(metric, it), is_newer, metric, it.as_str())));
         }
     }

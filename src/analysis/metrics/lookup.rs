@@ -43,6 +43,7 @@ pub fn possible_figures(metric: Metric, run: &Analysis, readings: &Readings) -> 
     let whole_run = SortedSet::from([Source::All]);
     let (sources, subjects) = match (metric, metric.row().rule) {
         (Metric::Harm(kind), _) if metric.is_zero_if_absent() => (whole_run, victims(kind, run)),
+        (Metric::StuckShare | Metric::LostWork, _) => (whole_run, [workloads(run), vec![String::new()]].concat()),
         (Metric::FailedSteps, _) => (whole_run, vec![String::new()]),
         (_, Rule::FailedRequests) => (causes, called_services(run)),
         (_, Rule::Loss(_)) => (causes, workloads(run)),
@@ -112,7 +113,7 @@ fn victims(kind: HarmKind, run: &Analysis) -> Vec<String> {
         }
         MissingPodSeconds | UnfinishedJobs | JobSeconds | MissedRuns | LateRuns | UnfinishedRollout
         | StalledSeconds | DeletedPods | NeedlessPods | BelowStrategySeconds | WantedPods => workloads(run),
-        SecondsWithoutPods | Restarts | OomKills | Evictions | Preemptions | DeniedCalls => {
+        SecondsWithoutPods | Restarts | OomKills | Evictions | Preemptions | DeniedCalls | KilledPods => {
             let mut all = workloads(run);
             if kind != SecondsWithoutPods {
                 all.extend(model.pods.iter().filter(|pod| pod.workload.is_none()).map(|pod| path_name(pod.key)));

@@ -14,7 +14,7 @@ use crate::containers::{self, Condition};
 use crate::incidents::Uptime;
 use crate::model::{Bucket, Model, path_name};
 
-type Values = Vec<(Option<String>, Option<Millionths>)>;
+pub(super) type Values = Vec<(Option<String>, Option<Millionths>)>;
 
 fn seconds(duration: Duration) -> Millionths {
     duration.nanos() / 1_000
@@ -138,6 +138,14 @@ pub fn wait_of_queue<const PERCENT: usize>(run: &Analysis, all: &mut Values) {
     for (queue, waits) in BatchPods::of(&run.model).iter().flat_map(|pods| &pods.queues) {
         all.push((Some(queue.to_string()), Some(seconds(waits.percentile(PERCENT)))));
     }
+}
+
+pub fn mean_completion(run: &Analysis, all: &mut Values) {
+    all.extend(BatchPods::of(&run.model).map(|pods| (None, Some(seconds(pods.mean_completion)))));
+}
+
+pub fn mean_slowdown(run: &Analysis, all: &mut Values) {
+    all.extend(BatchPods::of(&run.model).map(|pods| (None, Some((pods.mean_slowdown * 1e6).round() as Millionths))));
 }
 
 pub fn makespan(run: &Analysis, all: &mut Values) {

@@ -7,7 +7,10 @@
 
 mod figure;
 mod lookup;
+mod losses;
 mod measured;
+mod outcome;
+mod prices;
 mod readings;
 mod table;
 mod tolerance;
@@ -15,6 +18,7 @@ mod tolerance;
 pub use figure::{Figure, Observation, Source, figures};
 pub use lookup::{is_named, possible_figures, unmeasured_figures};
 pub use measured::{Rollout, response_times, rollouts, shown_loads};
+pub use outcome::OutcomeKind;
 pub use readings::{Failed, FleetFigures, Readings, RecoveryRow, ServiceRequests};
 pub use table::{HarmKind, Metric};
 pub use tolerance::Tolerance;
@@ -101,6 +105,11 @@ pub enum Unit {
     Dollars,
     NodeHours,
     PerCent,
+    /// Per cent of the requests or pods. Even a tiny one matters.
+    Share,
+    /// CPU cores, with memory and GPUs at their worth in cores.
+    Cores,
+    Factor,
     /// Per cent of the time. Its distance from 100 decides which digits and differences matter.
     Uptime,
     /// A whole number of these things.
@@ -115,8 +124,24 @@ impl Unit {
             Unit::PodSeconds => "pod-seconds",
             Unit::Dollars => "dollars",
             Unit::NodeHours => "node hours",
-            Unit::PerCent | Unit::Uptime => "per cent",
+            Unit::PerCent | Unit::Share | Unit::Uptime => "per cent",
+            Unit::Cores => "cores",
+            Unit::Factor => "times",
             Unit::Count(things) => things,
+        }
+    }
+
+    /// The short form that follows a number. Empty for a count and a factor.
+    pub fn symbol(self) -> &'static str {
+        match self {
+            Unit::Seconds => "s",
+            Unit::Milliseconds => "ms",
+            Unit::PodSeconds => "pod-s",
+            Unit::Dollars => "$",
+            Unit::NodeHours => "h",
+            Unit::PerCent | Unit::Share | Unit::Uptime => "%",
+            Unit::Cores => "cores",
+            Unit::Factor | Unit::Count(_) => "",
         }
     }
 
@@ -144,8 +169,8 @@ impl Unit {
             return (value / ONE).to_string();
         }
         let digits = match self {
-            Unit::Dollars | Unit::NodeHours => 2,
-            Unit::Uptime => decimals_for(self.magnitude(value)),
+            Unit::Dollars | Unit::NodeHours | Unit::Cores | Unit::Factor => 2,
+            Unit::Share | Unit::Uptime => decimals_for(self.magnitude(value)),
             Unit::Seconds | Unit::Milliseconds | Unit::PodSeconds | Unit::PerCent | Unit::Count(_) => 1,
         };
         let step = ONE / 10u64.pow(digits as u32);
@@ -160,14 +185,22 @@ pub fn decimals_for(amount: Millionths) -> usize {
 }
 
 impl Metric {
-    /// The metrics about incidents, which the baselines of the versions up to 0.6.0 lack.
-    pub const OF_INCIDENTS: [Metric; 6] = [
+    /// The metrics that the baselines of the versions up to 0.6.0 lack.
+    pub const NEWER: [Metric; 14] = [
         Metric::Availability,
         Metric::Incidents,
         Metric::LongestIncident,
         Metric::WorkloadAvailability,
         Metric::WorkloadIncidents,
         Metric::WorkloadLongestIncident,
+        Metric::FailedShare,
+        Metric::WorstMinute,
+        Metric::StuckShare,
+        Metric::LostWork,
+        Metric::CompletionMean,
+        Metric::SlowdownMean,
+        Metric::RequestedCores,
+        Metric::NodeCores,
     ];
 
     pub fn name(self) -> &'static str {
@@ -204,7 +237,7 @@ impl Metric {
     /// Whether a run that lacks a figure of this metric has the value 0.
     pub fn is_zero_if_absent(self) -> bool {
         let is_harm = matches!(self, Metric::Harm(kind) if kind != HarmKind::JobSeconds);
-        is_harm || self == Metric::FailedRequests || self == Metric::FailedSteps
+        is_harm || matches!(self, Metric::FailedRequests | Metric::FailedSteps | Metric::StuckShare | Metric::LostWork)
     }
 
     /// The observation of a run that lacks a figure of this metric.

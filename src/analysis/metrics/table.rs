@@ -1,11 +1,13 @@
 //! The one table of metrics. Released names keep their meaning, and the order of the rows is that
-//! of the columns in `sweep.csv`. Only [`Metric::OF_INCIDENTS`] come after the harms there.
+//! of the columns in `sweep.csv`. Only [`Metric::NEWER`] come after the harms there.
 
 use clustersim_simulator::engine::record::advice::HarmName;
 
 use super::Rule::{Detail, Detection, FailedRequests, Fleet, Loss, Result, SinceFault, Total};
-use super::Unit::{Count, Dollars, Milliseconds, NodeHours, PerCent, PodSeconds, Seconds, Uptime};
-use super::{Better, ONE, Row, Rule, Weighing, measured};
+use super::Unit::{
+    Cores, Count, Dollars, Factor, Milliseconds, NodeHours, PerCent, PodSeconds, Seconds, Share, Uptime,
+};
+use super::{Better, ONE, Row, Rule, Weighing, losses, measured, prices};
 use crate::harms::{Class, Damage};
 use crate::signs::Sign;
 
@@ -191,6 +193,30 @@ table! {
         WorkloadLongestIncident: "workload_longest_incident_seconds", "longest workload incident", Seconds, Less,
             "Longest time in which a workload was not available",
             Detail(measured::longest_incident::<false>);
+        FailedShare: "failed_share", "share of failed requests", Share, Less,
+            "Share of the requests to a Service that failed",
+            Detail(losses::failed_share);
+        WorstMinute: "worst_minute", "worst minute", Share, Less,
+            "Share of the requests that failed in the minute with the most failures, after the installation",
+            Detail(losses::worst_minute);
+        StuckShare: "stuck_share", "stuck pods", Share, Less,
+            "Share of a workload's pods that it lacks at the end, because they can't be scheduled or don't start",
+            Detail(losses::stuck_share);
+        LostWork: "lost_work", "lost work", Share, Less,
+            "Share of a workload's pods that failed, or were killed before they had finished",
+            Detail(losses::lost_work);
+        CompletionMean: "completion_mean_seconds", "mean completion", Seconds, Less,
+            "Mean time from the arrival of a batch pod until it, or the run, ended",
+            Detail(measured::mean_completion);
+        SlowdownMean: "slowdown_mean", "mean slowdown", Factor, Less,
+            "Mean completion time of a batch pod divided by its running time, which counts as 10 s at least",
+            Detail(measured::mean_slowdown);
+        RequestedCores: "requested_cores", "cost of pods", Cores, Less,
+            "Mean resources that the pods of workloads request, without Jobs, if the number of nodes is fixed",
+            Detail(prices::requested_cores);
+        NodeCores: "node_cores", "cost of nodes", Cores, Less,
+            "Mean resources of all nodes, if they have no price",
+            Detail(prices::node_cores);
 
         Answered: "traffic.{}.ok", "{} requests answered", Count("requests"), More,
             "Requests that got a response in time",
@@ -323,6 +349,9 @@ table! {
         DeniedCalls: "denied_calls", "denied calls", Count("calls"),
             "Calls whose next connection a NetworkPolicy drops, since a change",
             Harm(Risk, 1.5, 1.0, 1.0, Some(Sign::Requests)) as CutCall;
+        KilledPods: "killed_pods", "killed pods", Count("pods"),
+            "Pods that got SIGKILL at the end of their grace period",
+            Harm(Work, 1.0, 3.0, 1.0, None);
 
         // The price of a remedy.
         PendingPods: "pending_pods", "Pending pods", Count("pods"),

@@ -32,7 +32,7 @@ impl Metric {
             10
         } else if self == Metric::ReadyWorkloads {
             0
-        } else if matches!(self, Metric::Harm(_)) || Metric::OF_INCIDENTS.contains(&self) {
+        } else if matches!(self, Metric::Harm(_)) || Metric::NEWER.contains(&self) {
             5
         } else {
             2
@@ -40,9 +40,9 @@ impl Metric {
         let amount = match self.unit() {
             Unit::Seconds | Unit::Milliseconds | Unit::PerCent => ONE / 10,
             // Three seconds in a year.
-            Unit::Uptime => ONE / 100_000,
+            Unit::Uptime | Unit::Share => ONE / 100_000,
             Unit::PodSeconds => ONE / 2,
-            Unit::Dollars | Unit::NodeHours | Unit::Count(_) => 0,
+            Unit::Dollars | Unit::NodeHours | Unit::Cores | Unit::Factor | Unit::Count(_) => 0,
         };
         Tolerance { share: percent * ONE / 100, amount }
     }

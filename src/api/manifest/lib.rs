@@ -44,7 +44,7 @@ pub use stream::{Stream, parse_manifests};
 pub use text::text;
 pub use tree::{Entry, Node, Place, Value};
 pub use violations::Written;
-pub use yaml::{Document, Tagged};
+pub use yaml::{Document, Tagged, parse_events};
 
 use entries::Findings;
 use scalar::Dialect;

@@ -294,6 +294,9 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
             let of = if of.is_empty() { "the clients" } else { of };
             (format!("{} of {of} will fail with the next connection", some("call")), format!("denied calls of {of}"))
         }
+        KilledPods => {
+            (format!("{of} had {} killed at the end of the grace period", some("pod")), format!("killed pods of {of}"))
+        }
         PendingPods => (n, "Pending pods at the end".to_owned()),
         WantedPods => (n, format!("the most pods that {of} wants")),
         Nodes => (n, "the most nodes".to_owned()),
@@ -309,7 +312,8 @@ pub(crate) fn figure(kind: HarmKind, Amount { value, seconds }: Amount) -> Strin
         }
         (Unit::Dollars, _) => format!("${value:.3}"),
         (Unit::Seconds | Unit::PodSeconds, _) => time(value),
-        (Unit::Milliseconds | Unit::NodeHours | Unit::PerCent | Unit::Uptime | Unit::Count(_), _) => whole(value),
+        (Unit::Milliseconds | Unit::NodeHours | Unit::PerCent | Unit::Share | Unit::Uptime, _)
+        | (Unit::Cores | Unit::Factor | Unit::Count(_), _) => whole(value),
     }
 }
 

@@ -60,7 +60,7 @@ const JSON_RESULTS: [(&str, &[&str]); 5] = [
     ("validation.json", &["scenario", "milestones"]),
 ];
 
-const PICTURES: &str = "allocation clients compare cost differences docker-containers etcd figure gantt images \
+const PICTURES: &str = "autoscaling allocation clients compare cost differences docker-containers etcd figure gantt images \
                         placement recovery sweep traffic utilisation validation waits whatif";
 /// Our pictures have no metadata, and their pixels begin with the fixed code table of fdeflate.
 const PIXELS: &[u8] = b"IDAT\x78\x01\xed\xc0\x03\xa0\x24\x59";

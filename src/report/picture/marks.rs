@@ -14,7 +14,7 @@ use crate::model::spans_days;
 use crate::origin::Step;
 
 /// Above this number, faults get only their numbers. `summary.json` has their descriptions.
-const MOST_NAMED_FAULTS: usize = 6;
+pub(super) const MOST_NAMED_FAULTS: usize = 6;
 /// The maximum number of steps in a picture. The replay of a trace can have a step for each pod.
 const MOST_STEPS: usize = 8;
 const LETTERS: usize = 60;

@@ -147,7 +147,7 @@ fn bars(report: &Report, lanes: &[Lane]) -> Canvas {
                 lane.node.is_none(),
                 top + PAD + row as f64 * bar,
                 bar,
-                &colours,
+                colours[pod],
             );
             if lane.node.is_some() {
                 draw_stops(
@@ -160,7 +160,12 @@ fn bars(report: &Report, lanes: &[Lane]) -> Canvas {
             }
         }
         if let Some(node) = lane.node {
-            for (from, until) in model.nodes[node].not_ready(model.end) {
+            // A node that boots is not Ready for a moment, which is no trouble.
+            let first_ready = model.nodes[node].ready.iter().find(|(_, status)| *status == "True");
+            let is_boot = |until: Time| first_ready.is_some_and(|(at, _)| until <= *at);
+            for (from, until) in
+                model.nodes[node].not_ready(model.end).into_iter().filter(|(_, until)| !is_boot(*until))
+            {
                 canvas.rect(panel.x(from), bottom - 3.0, panel.x(until), bottom, palette::VERMILLION);
             }
         }
@@ -208,11 +213,10 @@ fn draw_stops(canvas: &mut Canvas, panel: &Panel, stops: &[(Time, Time)], top: f
     }
 }
 
-fn draw_pod(canvas: &mut Canvas, panel: &Panel, pod: &Pod, waiting: bool, top: f64, bar: f64, colours: &[Colour]) {
+fn draw_pod(canvas: &mut Canvas, panel: &Panel, pod: &Pod, waiting: bool, top: f64, bar: f64, colour: Colour) {
     let bound = pod.bound.map_or(panel.end, |(bound, _)| bound);
     let last = pod.removed.unwrap_or(panel.end);
     let (from, until) = if waiting { (pod.created, bound.min(last)) } else { (bound, last) };
-    let colour = pod.workload.map_or(palette::OTHER, |workload| colours[workload]);
     let [top, bottom] = edges_of_bar(top, bar);
     for (index, &(since, state)) in pod.states.iter().enumerate() {
         let next = pod.states.get(index + 1).map_or(until, |&(next, _)| next);
@@ -240,7 +244,7 @@ fn draw_pod(canvas: &mut Canvas, panel: &Panel, pod: &Pod, waiting: bool, top: f
     }
 }
 
-/// The colour of each workload, and the legend. The workloads with the most pods get their own
+/// The colour of each pod, and the legend. The workloads with the most pods get their own
 /// colours.
 fn legend(report: &Report) -> (Vec<Colour>, Vec<(Swatch, String)>) {
     let model = &report.model;
@@ -279,5 +283,29 @@ fn legend(report: &Report) -> (Vec<Colour>, Vec<(Swatch, String)>) {
     if !model.faults().is_empty() {
         legend.push((Swatch::Fill(palette::FAULT_LANE), "fault".to_string()));
     }
-    (colours, legend)
+    let colours = colours_of_pods(report, &colours);
+    if colours.iter().any(|(_, is_old)| *is_old) {
+        legend.push((Swatch::Fill(of_old_template(first)), "dark: older template".to_string()));
+    }
+    (
+        colours.into_iter().map(|(colour, is_old)| if is_old { of_old_template(colour) } else { colour }).collect(),
+        legend,
+    )
+}
+
+fn of_old_template(colour: Colour) -> Colour {
+    colour.mix(palette::TEXT, 0.6)
+}
+
+/// The colour of each pod's workload, and whether the pod has another template than the last
+/// rollout has brought.
+fn colours_of_pods(report: &Report, of_workloads: &[Colour]) -> Vec<(Colour, bool)> {
+    let model = &report.model;
+    let newest = |workload| model.pods_of(workload).last().and_then(|pod| model.revision_of(pod));
+    let newest = Vec::from_iter((0..model.workloads.len()).map(newest));
+    let colour = |pod: &Pod| match pod.workload {
+        Some(workload) => (of_workloads[workload], model.revision_of(pod) != newest[workload]),
+        None => (palette::OTHER, false),
+    };
+    model.pods.iter().map(colour).collect()
 }

@@ -18,6 +18,8 @@ const TITLE: &str = "How the workloads recovered";
 /// The number of workloads in the picture. `replicas.csv` has all.
 const MOST_PANELS: usize = 4;
 const LABELS: f64 = 80.0;
+/// The number of faults whose reactions get labels: the gravest ones.
+const MOST_REACTIONS: usize = 3;
 
 pub fn draw(report: &Report) -> Canvas {
     let model = &report.model;
@@ -155,7 +157,7 @@ fn unnoticed_losses(report: &Report, workload: usize) -> Vec<UnnoticedLoss> {
 }
 
 /// The line of a number that holds from each time until the next.
-fn staircase(panel: &Panel, values: impl Iterator<Item = (Time, u64)>, most: f64) -> Vec<(f64, f64)> {
+pub(super) fn staircase(panel: &Panel, values: impl Iterator<Item = (Time, u64)>, most: f64) -> Vec<(f64, f64)> {
     let mut points: Vec<(f64, f64)> = Vec::new();
     for (at, value) in values.take_while(|(at, _)| *at <= panel.end) {
         if at <= panel.start {
@@ -230,10 +232,20 @@ fn marks(report: &Report, canvas: &mut Canvas, panel: &Panel, workload: usize) -
     let faults = marks::shown_faults(report);
     // The reactions to a fault would share one pixel.
     let has_reactions = report.window.end.since(report.window.start).as_secs() <= DAY;
+    // The labels of many faults and reactions would hide each other.
+    let is_crowded = faults.len() > marks::MOST_NAMED_FAULTS;
+    let mut gravest = rows.clone();
+    gravest.order_by_key(|row| std::cmp::Reverse((row.down, row.unavailable)));
+    gravest.truncate(if is_crowded { 1 } else { MOST_REACTIONS });
     for &(number, fault) in faults.iter().filter(|(_, fault)| fault.at <= model.end) {
-        let text = if faults.len() <= 6 { shorten(&fault.description, 60) } else { format!("fault {}", number + 1) };
-        marks.push((fault.at, format!("{text}  {}", instant(report, fault.at)), palette::FAULT));
-        for row in rows.iter().filter(|row| has_reactions && row.fault() == Some(number)) {
+        let own = Vec::from_iter(gravest.iter().filter(|row| row.fault() == Some(number)));
+        let text = if is_crowded && own.is_empty() {
+            (number + 1).to_string()
+        } else {
+            format!("{}  {}", shorten(&fault.description, 60), instant(report, fault.at))
+        };
+        marks.push((fault.at, text, palette::FAULT));
+        for row in own.into_iter().filter(|_| has_reactions) {
             marks.extend(reactions(report, row).into_iter().map(|(at, text)| (at, text, palette::TEXT)));
         }
     }

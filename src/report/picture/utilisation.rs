@@ -1,5 +1,6 @@
-//! `utilisation.png`: the CPU and memory that pods request, for the cluster and for each node.
+//! `utilisation.png`: the CPU, memory and GPUs that pods request, for the cluster and each node.
 
+use clustersim_analysis::gpus::RequestedGpus;
 use clustersim_base::text::shorten;
 use clustersim_base::words::grouped;
 use clustersim_base::{SortedMap, Time};
@@ -16,34 +17,60 @@ const TITLE: &str = "What the pods requested of the nodes";
 const MOST_ROWS: usize = 40;
 const COLUMNS: usize = 300;
 
-/// CPU or memory: how to read it from a sample and from a node, and how to show it.
-struct Resource {
+type RequestedOfNode<'r> = dyn Fn(&Sample, usize) -> i64 + 'r;
+
+/// CPU, memory or GPUs: how to read it from a sample and from a node, and how to show it.
+struct Resource<'r> {
     name: &'static str,
     unit: &'static str,
     divisor: f64,
-    requested: fn(&(u32, i64, i64)) -> i64,
-    capacity: fn(&crate::model::Node) -> i64,
+    total: fn(&Sample) -> i64,
+    requested: Box<RequestedOfNode<'r>>,
+    /// Gets the number of a node.
+    capacity: Box<dyn Fn(usize) -> i64 + 'r>,
     colour: Colour,
 }
 
-const RESOURCES: [Resource; 2] = [
-    Resource {
-        name: "CPU",
-        unit: "cores",
-        divisor: 1000.0,
-        requested: |&(_, cpu, _)| cpu,
-        capacity: |node| node.cpu_milli,
-        colour: palette::BLUE,
-    },
-    Resource {
-        name: "Memory",
-        unit: "GiB",
-        divisor: 1_073_741_824.0,
-        requested: |&(_, _, memory)| memory,
-        capacity: |node| node.memory_bytes,
-        colour: palette::GREEN,
-    },
-];
+/// If pods request GPUs, these replace the resources that no pod requests.
+fn resources<'r>(report: &'r Report) -> Vec<Resource<'r>> {
+    let model = &report.model;
+    let mut all = vec![
+        Resource {
+            name: "CPU",
+            unit: "cores",
+            divisor: 1000.0,
+            total: |sample| sample.total().1,
+            requested: Box::new(|sample, node| sample.nodes.get(node).map_or(0, |(_, cpu, _)| *cpu)),
+            capacity: Box::new(|node| model.nodes[node].cpu_milli),
+            colour: palette::BLUE,
+        },
+        Resource {
+            name: "Memory",
+            unit: "GiB",
+            divisor: 1_073_741_824.0,
+            total: |sample| sample.total().2,
+            requested: Box::new(|sample, node| sample.nodes.get(node).map_or(0, |(.., memory)| *memory)),
+            capacity: Box::new(|node| model.nodes[node].memory_bytes),
+            colour: palette::GREEN,
+        },
+    ];
+    let gpus = RequestedGpus::new(model);
+    if !gpus.is_empty() {
+        all.retain(|resource| model.record.samples.iter().any(|sample| (resource.total)(sample) > 0));
+        all.push(Resource {
+            name: "GPUs",
+            unit: "devices",
+            divisor: 1000.0,
+            total: |sample| sample.gpus.saturating_mul(1000),
+            requested: Box::new(move |sample, node| gpus.at(node, sample.at)),
+            capacity: Box::new(|node| {
+                model.record.scenario.nodes.get(node).map_or(0, |it| it.gpus.saturating_mul(1000))
+            }),
+            colour: palette::ORANGE,
+        });
+    }
+    all
+}
 
 pub fn draw(report: &Report) -> Canvas {
     let model = &report.model;
@@ -54,12 +81,13 @@ pub fn draw(report: &Report) -> Canvas {
     let row_height = (430.0 / rows.len() as f64).clamp(10.0, 26.0).floor();
     const LEFT: f64 = 130.0;
     const BAR: f64 = 90.0;
-    let half = WIDTH / 2.0;
+    let resources = resources(report);
+    let width = WIDTH / resources.len() as f64;
     let mut scratch = Canvas::new(WIDTH, 100.0);
     let column = |index: usize, top: f64, bottom: f64| Panel {
-        left: half * index as f64 + LEFT,
+        left: width * index as f64 + LEFT,
         top,
-        right: half * (index + 1) as f64 - BAR,
+        right: width * (index + 1) as f64 - BAR,
         bottom,
         start: report.window.start,
         end: report.window.end,
@@ -70,14 +98,14 @@ pub fn draw(report: &Report) -> Canvas {
     let rows_top = total_bottom + 62.0;
     let rows_bottom = rows_top + rows.len() as f64 * row_height;
     let mut canvas = Canvas::new(WIDTH, rows_bottom + 62.0);
-    let legend = [
-        (Swatch::Fill(palette::BLUE.lighter(0.6)), "CPU requested".to_string()),
-        (Swatch::Fill(palette::GREEN.lighter(0.6)), "memory requested".to_string()),
-        (Swatch::Dashes(palette::TEXT), "allocatable on all nodes".to_string()),
-        (Swatch::Dashes(palette::VERMILLION), "allocatable on nodes that are Ready".to_string()),
-    ];
+    let mut legend = Vec::new();
+    for resource in &resources {
+        legend.push((Swatch::Fill(resource.colour.lighter(0.6)), format!("{} requested", resource.name)));
+    }
+    legend.push((Swatch::Dashes(palette::TEXT), "allocatable on all nodes".to_string()));
+    legend.push((Swatch::Dashes(palette::VERMILLION), "allocatable on nodes that are Ready".to_string()));
     header(&mut canvas, report, TITLE, &legend);
-    for (index, resource) in RESOURCES.iter().enumerate() {
+    for (index, resource) in resources.iter().enumerate() {
         let total = column(index, top, total_bottom);
         let caption = format!("{} of the cluster, {}", resource.name, resource.unit);
         canvas.text(total.left, HEADER + 8.0, &caption).size(15.0).bold().draw();
@@ -87,7 +115,7 @@ pub fn draw(report: &Report) -> Canvas {
 
         let map = column(index, rows_top, rows_bottom);
         let each = if rows.len() == model.nodes.len() { "of each node" } else { "of groups of nodes" };
-        map.caption(&mut canvas, &format!("{} {each}, requested share of allocatable", resource.name));
+        map.caption(&mut canvas, &format!("{} {each}, requested share", resource.name));
         for band in &rows {
             let [row_top, row_bottom] = band.edges(report, &map);
             heat_row(report, &mut canvas, &map, row_top, row_bottom - row_top, &band.nodes, resource);
@@ -128,9 +156,8 @@ fn cluster(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resou
     let samples = samples(report, panel);
     let all = allocatable(report, resource, false);
     let capacity = all.iter().map(|(_, amount)| *amount).fold(0.0, f64::max);
-    let requested = Vec::from_iter(
-        samples.iter().map(|(_, sample)| (resource.requested)(&sample.total()) as f64 / resource.divisor),
-    );
+    let requested =
+        Vec::from_iter(samples.iter().map(|(_, sample)| (resource.total)(sample) as f64 / resource.divisor));
     let most = round_up(requested.iter().copied().fold(capacity, f64::max) * 1.05);
     panel.ground(canvas);
     marks::bands(report, panel, canvas);
@@ -163,8 +190,8 @@ fn cluster(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resou
 fn allocatable(report: &Report, resource: &Resource, only_ready: bool) -> Vec<(Time, f64)> {
     let model = &report.model;
     let mut changes: SortedMap<Time, i64> = [(model.start, 0)].into_iter().collect();
-    for node in &model.nodes {
-        let (amount, life) = ((resource.capacity)(node), &node.lifetime);
+    for (number, node) in model.nodes.iter().enumerate() {
+        let (amount, life) = ((resource.capacity)(number), &node.lifetime);
         let failed = node.not_ready(model.end).into_iter().filter(|_| only_ready);
         let failed = failed.flat_map(|(from, until)| [(from, -amount), (until, amount)]);
         for (at, change) in failed.chain([(life.start, amount), (life.end, -amount)]) {
@@ -192,9 +219,9 @@ fn heat_row(
     let model = &report.model;
     let samples = samples(report, panel);
     let colour = |sample: &Sample| {
-        let present = nodes.iter().map(|&node| &model.nodes[node]).filter(|node| node.lifetime.contains(&sample.at));
-        let capacity: i64 = present.map(resource.capacity).sum();
-        let requested: i64 = nodes.iter().filter_map(|&node| sample.nodes.get(node)).map(resource.requested).sum();
+        let present = nodes.iter().filter(|node| model.nodes[**node].lifetime.contains(&sample.at));
+        let capacity: i64 = present.map(|node| (resource.capacity)(*node)).sum();
+        let requested: i64 = nodes.iter().map(|node| (resource.requested)(sample, *node)).sum();
         if capacity == 0 { palette::BACKGROUND } else { Colour::heat(requested as f64 / capacity as f64) }
     };
     canvas.rect(panel.left, top, panel.right, top + height - 1.0, Colour::heat(0.0));

@@ -27,6 +27,8 @@ struct Autoscaler {
     /// The last time in which they did, if it is over.
     was_limited: Option<(Time, Time)>,
     has_metrics: bool,
+    /// The time of its first scale-up, and that at which it first asked for its largest size.
+    growth: Option<(Time, Time)>,
 }
 
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
@@ -44,6 +46,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     texts.order_by_key(|(grave, ..)| !grave);
     let shown = if texts.len() > FEW + 1 { FEW } else { texts.len() };
     let rest = texts.split_off(shown);
+    lines.extend(texts.iter().filter_map(|(_, key, _)| first_scale_up(model, key, found.get(key)?)));
     lines.extend(texts.into_iter().map(|(grave, _, text)| Line { at: None, text, grave }));
     if let Some((grave, ..)) = rest.first() {
         let names = some_of(rest.iter().map(|(_, key, _)| path_name(key)));
@@ -61,7 +64,14 @@ fn by_key<'r>(model: &Model<'r>) -> SortedMap<&'r Key, Autoscaler> {
             limited_since: None,
             was_limited: None,
             has_metrics: false,
+            growth: None,
         });
+        if wanted > replicas {
+            let (_, peaked) = autoscaler.growth.get_or_insert((entry.at, entry.at));
+            if *wanted > autoscaler.sizes.1 {
+                *peaked = entry.at;
+            }
+        }
         for size in [*replicas, *wanted] {
             autoscaler.sizes = (autoscaler.sizes.0.min(size), autoscaler.sizes.1.max(size));
         }
@@ -73,6 +83,16 @@ fn by_key<'r>(model: &Model<'r>) -> SortedMap<&'r Key, Autoscaler> {
         }
     }
     all
+}
+
+fn first_scale_up(model: &Model, key: &Key, autoscaler: &Autoscaler) -> Option<Line> {
+    let (began, peaked) = autoscaler.growth?;
+    let mut text = format!("autoscaler {} scales up", path_name(key));
+    if peaked > began {
+        let peaked = crate::times::instant(model.record, peaked);
+        text += &format!(", and asks for {} replicas at {peaked}", autoscaler.sizes.1);
+    }
+    Some(Line { at: Some(began), text, grave: false })
 }
 
 /// `None` for an autoscaler that works and never changed anything.

@@ -340,9 +340,12 @@ fn notable_facts(model: &Model, tells_faults: bool, lines: &mut Vec<Line>) {
     let mut began: SortedMap<u32, Time> = SortedMap::new();
     let mut leaders = 0;
     // The pictures and `sim explain` use the same numbers.
-    let name = |fault: u32| match model.faults().len() {
-        1 => "fault".to_owned(),
-        _ => format!("fault {}", model.fault_order(fault) + 1),
+    let name = |fault: u32| {
+        let position = model.fault_order(fault);
+        match model.faults().get(position).filter(|_| model.faults().len() > 1) {
+            Some(fault) => format!("fault {}", fault.number(position)),
+            None => "fault".to_owned(),
+        }
     };
     for entry in model.record.notable_entries() {
         let (text, grave) = match &entry.fact.what {

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use clustersim_base::text::{printable, shorten};
 use clustersim_base::words::{grouped, tenths, tenths_of};
-use clustersim_base::{Duration, Order, Time};
+use clustersim_base::{Order, Time};
 
 use super::line::{FAINT, Paint};
 use crate::Report;
@@ -22,7 +22,7 @@ const GRAVEST_ROWS: usize = 5;
 const NAMES: usize = 2;
 const DETECTED: usize = 2;
 /// The column with the view of clients.
-const CLIENTS: usize = 8;
+const CLIENTS: usize = 7;
 const CONTROL_PLANE: &str = "seen by the control plane";
 /// The cell of what did not happen.
 const NONE: &str = "-";
@@ -55,7 +55,6 @@ pub(crate) fn text(report: &Report, paint: &Paint) -> String {
         "replaced",
         "ready again",
         "unavailable pod-seconds",
-        "without pods",
         "failed requests",
     ];
     let mut cells: Vec<Vec<String>> = vec![header.map(String::from).to_vec()];
@@ -119,7 +118,6 @@ fn cells_of(report: &Report, row: &Recovery) -> Vec<String> {
         after(row.replaced),
         after(row.ready_again),
         if row.unavailable == 0 { none() } else { tenths_of(row.unavailable) },
-        if row.down == Duration::ZERO { none() } else { format!("{} s", tenths(row.down)) },
         match row.failed_requests() {
             0 if has_unknown_failures(report, row.at) => "unknown".to_owned(),
             requests => grouped(requests),

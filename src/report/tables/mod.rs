@@ -112,7 +112,7 @@ const TABLES: [Table; 19] = [
     Table {
         file: "nodes.csv",
         header: "time,node,ready,pods,cpu_requested,memory_requested,zone,cpu_allocatable,memory_allocatable,\
-                 gpus_allocatable",
+                 gpus_allocatable,gpus_requested",
         applies: |report| report.has_cluster(),
         rows: |report, rows| large::nodes(report, &mut rows.sheet),
     },

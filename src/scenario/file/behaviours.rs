@@ -36,6 +36,10 @@ macro_rules! behaviour {
             /// How long a container takes to exit after SIGTERM. Default: as its simulated
             /// command says, or lognormal with a median of 50ms.
             pub stops_after: Option<Distribution>,
+            /// From SIGTERM until a container refuses new connections. It still finishes its
+            /// requests and its work until `stopsAfter`. Real runs ignore it. Default: it accepts
+            /// connections until it exits.
+            pub closes_after: Option<Span>,
             /// How long a container takes to answer a request. Default: lognormal with a median of
             /// 5ms.
             pub service_time: Option<Distribution>,
@@ -100,6 +104,7 @@ impl Behaviour {
             exit_code: own.exit_code,
             failures: own.failures,
             stops_after: own.stops_after,
+            closes_after: own.closes_after,
             service_time: own.service_time,
             serving: own.serving,
             error_rate: own.error_rate,

@@ -214,6 +214,7 @@ impl Lowering<'_> {
             exit_code: written.exit_code.or(default.exit_code),
             failures: failures.or_else(|| default.failures.clone()),
             stops_after: stops_after.or_else(|| default.stops_after.clone()),
+            closes_after: written.closes_after.map(|span| span.0).or(default.closes_after),
             stop_code: default.stop_code,
             service_time: service_time.unwrap_or_else(|| default.service_time.clone()),
             serving: serving.or(default.serving),

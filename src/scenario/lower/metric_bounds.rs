@@ -80,8 +80,8 @@ impl Lowering<'_> {
                 Unit::Seconds | Unit::PodSeconds => parse_duration(text).map(|time| time.nanos() / 1_000),
                 Unit::Milliseconds => parse_duration(text).map(|time| time.nanos()),
                 Unit::PerCent => parse_percent(text).map(|per_mille| per_mille.saturating_mul(ONE / 10)),
-                Unit::Uptime => parse_probability(text).map(|share| (share * 1e8).round() as Millionths),
-                Unit::Dollars | Unit::NodeHours | Unit::Count(_) => None,
+                Unit::Share | Unit::Uptime => parse_probability(text).map(|share| (share * 1e8).round() as Millionths),
+                Unit::Dollars | Unit::NodeHours | Unit::Cores | Unit::Factor | Unit::Count(_) => None,
             },
         };
         if value.is_none() {

@@ -149,6 +149,7 @@ impl Lowering<'_> {
                         lookup,
                         area: area.clone(),
                         drawn: group,
+                        entry: None,
                     });
                     now = now + lasts + rate.up.sample(&mut stream).max(SHORTEST);
                 }

@@ -53,11 +53,3 @@ impl Project {
         (!request.files.is_empty()).then_some(ComposeFiles { request, input, kills, until: None })
     }
 }
-
-#[expect(
-    clippy::disallowed_methods,
-    reason = "docker compose fills in the variables of the shell; the summary names those that it used"
-)]
-pub fn shell_variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
-}

@@ -188,7 +188,7 @@ impl Input {
     fn load_content(&self, content: &Content, sets: &[String]) -> Loads<Loaded> {
         let sets = self.options.all_sets(sets);
         match content {
-            Content::Compose(files) => files.load(&sets, &compose::shell_variable),
+            Content::Compose(files) => files.load(&sets, &clustersim_base::environment::shell_variable),
             Content::Scenario(source, kinds) => self.load_scenario(source, kinds, sets),
             Content::Manifests { target, kinds, assumptions } => {
                 let mut loaded = self.options.plain(&self.named, target.clone(), kinds).load(&sets)?;

@@ -433,6 +433,8 @@ pub struct Traffic {
     /// Rates in order of time, each of which holds until the next one. Empty if the rate is
     /// constant.
     pub curve: Vec<(Time, u64)>,
+    /// The rises and falls that the steps of `curve` follow, in order of time.
+    pub ramps: Vec<clustersim_protocol::wire::reasons::Ramp>,
     pub timeout: Duration,
     /// When the load begins, and when it ends.
     pub start: Time,
@@ -465,6 +467,7 @@ impl Traffic {
             url: None,
             rate_milli,
             curve: Vec::new(),
+            ramps: Vec::new(),
             timeout: Duration::from_secs(1),
             start,
             end: Time::NEVER,

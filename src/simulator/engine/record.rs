@@ -398,6 +398,9 @@ pub struct FaultInfo {
     pub until: Option<Time>,
     /// The description of the scenario entry, if the fault was drawn at random.
     pub drawn: Option<Name>,
+    /// Its position in the `faults` of the scenario. Records up to 0.6.0 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entry: Option<u32>,
     /// `None` if the fault delays no request, or if the amount is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay: Option<Delay>,
@@ -417,6 +420,15 @@ impl Delay {
 }
 
 impl FaultInfo {
+    /// `1`, or `1 (faults[2])` if the scenario has it at another position. `position` is that in
+    /// order of time, by which `sim explain` and the names of figures know it.
+    pub fn number(&self, position: usize) -> String {
+        match self.entry.filter(|entry| self.drawn.is_none() && *entry as usize != position) {
+            Some(entry) => format!("{} (faults[{entry}])", position + 1),
+            None => (position + 1).to_string(),
+        }
+    }
+
     /// When the fault ends in a run that ends at `end`.
     pub fn end(&self, end: Time) -> Time {
         self.until.unwrap_or(if self.variant.is_instant() { self.at } else { end })

@@ -148,6 +148,7 @@ struct Process {
     /// Set if its start-up may be slowed down. It then replaces `alive_after`.
     computing: Option<Box<probes::Computing>>,
     stops_after: Duration,
+    closes_after: Option<Duration>,
     stop_code: i32,
     /// The planned end of the process: its time, the exit code, and the number of the pending
     /// event. The number identifies events that a newer plan has replaced.
@@ -496,7 +497,16 @@ impl ContainerEngine {
         let (ready_at, stop_code) = (if defect.is_some() { Time::NEVER } else { now + ready_after }, life.stop_code);
         let alive_after = life.alive_after.map(|after| self.stretch(after));
         let is_stop_described = life.is_stop_described;
-        let process = Process { ready_at, alive_after, stops_after, stop_code, is_stop_described, ..Process::new(now) };
+        let closes_after = life.closes_after;
+        let process = Process {
+            ready_at,
+            alive_after,
+            stops_after,
+            closes_after,
+            stop_code,
+            is_stop_described,
+            ..Process::new(now)
+        };
         self.containers.get_mut(id).expect("the container exists").process = Some(process);
         self.usage.started(now, id);
         if let Some((after, code)) = life.exits_after {
@@ -715,6 +725,7 @@ impl Process {
             alive_after: None,
             computing: None,
             stops_after: Duration::ZERO,
+            closes_after: None,
             stop_code: 0,
             end: None,
             kill: None,

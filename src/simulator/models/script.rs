@@ -428,7 +428,7 @@ impl Script {
         firsts.map(|(at, _)| *at).max().unwrap_or_default().max(self.listener.starts_after)
     }
 
-    /// `None` unless the image refuses to start, since none of the variables that it requires is set.
+    /// `None` unless the image refuses to start, since none of its required variables is set.
     pub fn lacking_variable(&self) -> Option<ExitReason> {
         let is_stand_in = self.main.as_ref().is_some_and(|main| main.words.first().is_some_and(|it| it == STAND_IN));
         let refuses = is_stand_in && self.end.is_some_and(|end| end.code != 0);

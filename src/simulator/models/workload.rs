@@ -52,6 +52,8 @@ pub struct Behaviour {
     pub failures: Option<Failures>,
     /// From SIGTERM until the process ends. `None`: as its plain command says, or about 50 ms.
     pub stops_after: Option<Distribution>,
+    /// From SIGTERM until the process refuses new connections. `None`: when it ends.
+    pub closes_after: Option<Duration>,
     /// The exit code of a process that was stopped with SIGTERM.
     pub stop_code: i32,
     /// The time to answer a request.
@@ -165,6 +167,7 @@ impl Default for Behaviour {
             exit_code: None,
             failures: None,
             stops_after: None,
+            closes_after: None,
             stop_code: 0,
             service_time: presets::service_time(),
             serving: None,
@@ -213,6 +216,7 @@ pub struct Life {
     /// When the process ends by itself, and its exit code.
     pub exits_after: Option<(Duration, i32)>,
     pub stops_after: Duration,
+    pub closes_after: Option<Duration>,
     pub stop_code: i32,
     /// The scenario gives `stops_after`, so the command does not decide it.
     pub is_stop_described: bool,
@@ -465,6 +469,7 @@ impl Workloads {
             alive_after: behaviour.alive_after.filter(|_| !container.init),
             exits_after: by_itself.into_iter().chain(fails_after.filter(|_| applies)).min(),
             stops_after,
+            closes_after: behaviour.closes_after,
             stop_code,
             is_stop_described: behaviour.stops_after.is_some(),
         }

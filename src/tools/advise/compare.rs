@@ -53,7 +53,7 @@ pub fn compare(
         let is_real = match kind {
             MissingPodSeconds | WaitingPodSeconds | UnfinishedRollout | FailedExpectation => !may_hide,
             SecondsWithoutPods => !may_hide && works(subject),
-            Restarts | OomKills | Evictions | Preemptions | JobSeconds => works(subject),
+            Restarts | OomKills | Evictions | Preemptions | KilledPods | JobSeconds => works(subject),
             _ => true,
         };
         let difference = || Difference {

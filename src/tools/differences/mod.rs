@@ -4,7 +4,8 @@
 pub mod picture;
 pub mod text;
 
-use clustersim_analysis::chance::{Judgement, Samples, Shift, Statistic, shifts};
+use clustersim_analysis::chance::{Judgement, Samples, Shift, Statistic};
+use clustersim_analysis::metrics::OutcomeKind;
 use clustersim_base::text::cell;
 use serde::Serialize;
 
@@ -32,6 +33,8 @@ pub struct ShiftJson {
     low: Option<f64>,
     high: Option<f64>,
     result: Judgement,
+    /// `null` for a figure that only explains.
+    outcome: Option<OutcomeKind>,
 }
 
 /// The figures and expectations of runs, which are in the order of their seeds.
@@ -50,15 +53,6 @@ fn unit(shift: &Shift) -> &'static str {
 }
 
 impl Differences {
-    /// `comparisons` is the number of comparisons in the same report.
-    pub fn new(labels: [String; 2], [was, is]: [&Samples; 2], comparisons: usize) -> Differences {
-        Differences {
-            labels,
-            seeds: is.seeds,
-            shifts: shifts(was, is, comparisons, &|series| series.metric.tolerance()),
-        }
-    }
-
     pub fn differing(&self) -> impl Iterator<Item = &Shift> {
         self.shifts.iter().filter(|shift| shift.judgement.differs())
     }
@@ -76,6 +70,7 @@ impl Differences {
             low: shift.interval.map(|(low, _)| number(low)),
             high: shift.interval.map(|(_, high)| number(high)),
             result: shift.judgement,
+            outcome: shift.outcome,
         };
         self.shifts.iter().map(of_shift).collect()
     }

@@ -10,7 +10,7 @@ use clustersim_report::picture::axis::round_up;
 use clustersim_report::picture::legend;
 
 use super::Differences;
-use super::text::{Cells, headline, leading, repeats, statistic, word};
+use super::text::{Cells, headline, leading, plain_name, repeats, statistic, word};
 
 const MOST_PANELS: usize = 10;
 const MOST_ROWS: usize = 15;
@@ -79,6 +79,7 @@ fn header(canvas: &mut Canvas, name: &str, all: &[Differences]) {
     let entries = [
         (Swatch::Fill(colour(Judgement::Worse)), "worse".to_owned()),
         (Swatch::Fill(colour(Judgement::Better)), "better".to_owned()),
+        (Swatch::Fill(colour(Judgement::TradeOff)), "a trade-off".to_owned()),
         (Swatch::Fill(colour(Judgement::Chance)), "neither".to_owned()),
         (Swatch::Line(palette::TEXT), format!("{CONFIDENCE} % confidence interval, for all figures together")),
     ];
@@ -89,6 +90,7 @@ fn colour(judgement: Judgement) -> Colour {
     match judgement {
         Judgement::Worse => palette::VERMILLION.lighter(0.2),
         Judgement::Better => palette::SKY,
+        Judgement::TradeOff => palette::ORANGE,
         Judgement::Gone
         | Judgement::New
         | Judgement::SideEffect
@@ -100,13 +102,12 @@ fn colour(judgement: Judgement) -> Colour {
 }
 
 fn caption(shift: &Shift) -> String {
-    let unit = if shift.statistic.is_share() || matches!(shift.metric.unit(), Unit::PerCent | Unit::Uptime) {
+    let unit = if matches!(shift.unit(), Unit::PerCent | Unit::Share | Unit::Uptime) {
         "percentage points"
     } else {
         shift.metric.unit().name()
     };
-    let source = shift.source.as_ref().map_or_else(String::new, |words| format!(" ({})", shorten(words, 60)));
-    format!("{}{source}: change of the {}, in {unit}", shorten(&shift.name, 70), statistic(shift).unwrap_or("mean"))
+    format!("{}: change of the {}, in {unit}", shorten(&plain_name(shift), 110), statistic(shift).unwrap_or("mean"))
 }
 
 fn draw_panel(canvas: &mut Canvas, panel: &Panel, top: f64) {
@@ -154,5 +155,5 @@ fn draw_numbers(canvas: &mut Canvas, shift: &Shift, y: f64) {
     if shift.judgement != Judgement::Same && shift.interval.is_some() {
         numbers += &format!(" ({interval})");
     }
-    canvas.text(RIGHT + 132.0, y, &numbers).draw();
+    canvas.text(RIGHT + 172.0, y, &numbers).draw();
 }

@@ -1,10 +1,10 @@
 //! The sentences and tables about differences over seeds.
 
 use clustersim_analysis::chance::{CONFIDENCE, EXPECTATION, FEWEST_SEEDS, Judgement, Shift, Statistic};
-use clustersim_analysis::metrics::{ONE, Unit, decimals_for};
+use clustersim_analysis::metrics::{Metric, ONE, Unit, decimals_for};
 use clustersim_base::SortedSet;
 use clustersim_base::text::{printable, shorten};
-use clustersim_base::words::{count, listed};
+use clustersim_base::words::{at_most, count};
 use clustersim_whatif::output::markdown::escaped;
 
 use super::Differences;
@@ -40,7 +40,7 @@ fn side(shift: &Shift, value: i64) -> String {
     if shift.statistic.is_share() {
         format!("{} of {}", (value.unsigned_abs() * shift.seeds as u64 + ONE / 2) / ONE, shift.seeds)
     } else {
-        digits(shift, value) + symbol(shift)
+        digits(shift, value) + &symbol(shift)
     }
 }
 
@@ -52,35 +52,26 @@ fn signed(shift: &Shift, value: i64) -> String {
     format!("{}{digits}", if value < 0 { "-" } else { "+" })
 }
 
-/// A difference below 1 gets two decimal places, and a figure below 1 three.
 fn digits(shift: &Shift, value: i64) -> String {
     let unit = shift.metric.unit();
     let size = value.unsigned_abs();
     if shift.statistic.is_share() {
         ((size * 100 + ONE / 2) / ONE).to_string()
-    } else if unit == Unit::Uptime {
-        let gap = unit.magnitude(shift.was.min(shift.is).unsigned_abs());
-        let decimals = decimals_for(gap).max(decimals_for(shift.difference.unsigned_abs()));
-        format!("{:.decimals$}", size as f64 / 1e6)
-    } else if (1..ONE as i64).contains(&shift.was.max(shift.is)) {
-        format!("{:.3}", unit.cut(size, ONE / 1000) as f64 / 1e6)
-    } else if (1..ONE).contains(&shift.difference.unsigned_abs()) {
-        format!("{:.2}", unit.cut(size, ONE / 100) as f64 / 1e6)
-    } else {
+    } else if unit.is_count() && shift.was.max(shift.is) >= ONE as i64 && shift.difference.unsigned_abs() >= ONE {
         unit.shown(size)
+    } else {
+        format!("{:.*}", decimals(shift), size as f64 / 1e6)
     }
 }
 
-fn symbol(shift: &Shift) -> &'static str {
-    match if shift.statistic.is_share() { Unit::PerCent } else { shift.metric.unit() } {
-        Unit::Seconds => " s",
-        Unit::Milliseconds => " ms",
-        Unit::PodSeconds => " pod-s",
-        Unit::Dollars => " $",
-        Unit::NodeHours => " h",
-        Unit::PerCent | Unit::Uptime => " %",
-        Unit::Count(_) => "",
-    }
+/// Enough for two digits of a difference that matters.
+fn decimals(shift: &Shift) -> usize {
+    let [was, is] = shift.losses();
+    decimals_for(shift.difference.unsigned_abs().max(was.max(is) / 20))
+}
+
+fn symbol(shift: &Shift) -> String {
+    format!(" {}", shift.unit().symbol()).trim_end().to_owned()
 }
 
 /// What the numbers of a shift are, unless they are means.
@@ -89,6 +80,7 @@ pub fn statistic(shift: &Shift) -> Option<&'static str> {
         Statistic::Never => Some("seeds without an end"),
         Statistic::Exists => Some("seeds that have it"),
         Statistic::Occurs if shift.metric == EXPECTATION => Some("seeds that fail"),
+        Statistic::Occurs if shift.metric.unit() == Unit::Uptime => Some("seeds below 100 %"),
         Statistic::Occurs => Some("seeds above 0"),
         Statistic::Mean => None,
         Statistic::Median => Some("medians"),
@@ -102,9 +94,10 @@ pub fn word(shift: &Shift) -> &'static str {
         Judgement::New => "new",
         Judgement::Better => "better",
         Judgement::Suspect => "perhaps worse",
-        Judgement::SideEffect => "a side effect",
-        Judgement::Tolerated if shift.direction() == Judgement::Worse => "worse, tolerated",
-        Judgement::Tolerated => "better, tolerated",
+        Judgement::TradeOff => "a trade-off",
+        Judgement::SideEffect if shift.difference > 0 => "higher",
+        Judgement::SideEffect => "lower",
+        Judgement::Tolerated => "within the tolerance",
         Judgement::Chance => "may be chance",
         Judgement::Same => "the same",
     }
@@ -115,23 +108,59 @@ fn result(shift: &Shift) -> String {
     statistic(shift).map_or_else(|| word.to_owned(), |statistic| format!("{word} ({statistic})"))
 }
 
-/// `2 metrics are worse and 1 is better`, or why none is.
+/// `power loss of worker-3: default/web ready again`.
+pub fn plain_name(shift: &Shift) -> String {
+    let label = shift.metric.row().label;
+    let subject = shift.words.subject.as_deref().unwrap_or_default();
+    let name = if shift.metric.is_total() { label.replace("{}", subject) } else { format!("{subject} {label}") };
+    match &shift.words.source {
+        Some(source) => format!("{}: {}", shorten(source, 40), name.trim_start()),
+        None => name.trim_start().to_owned(),
+    }
+}
+
+/// The name of a figure's outcome, or else its own.
+pub fn topic(shift: &Shift) -> String {
+    shift.outcome.map_or_else(|| plain_name(shift), |outcome| outcome.name().to_owned())
+}
+
+/// Keeps the first of equal texts.
+pub fn distinct(texts: impl Iterator<Item = String>) -> Vec<String> {
+    let mut seen = SortedSet::new();
+    texts.filter(|text| seen.insert(text.clone())).collect()
+}
+
+/// One line about the metrics that have moved although they are no outcomes, if any has.
+pub fn explanation(all: &[Differences]) -> String {
+    let shifts = all.iter().flat_map(|differences| &differences.shifts);
+    // These would repeat the headings of the table.
+    let says_more = |metric: Metric| {
+        !metric.is_total() && !matches!(metric, Metric::FailedRequests | Metric::QueueWaitMean | Metric::QueueWaitP95)
+    };
+    let moved = shifts.filter(|shift| shift.judgement == Judgement::SideEffect && says_more(shift.metric));
+    let labels = distinct(moved.map(|shift| shift.metric.row().label.to_owned()));
+    if labels.is_empty() {
+        return String::new();
+    }
+    format!("Other metrics have moved, see --verbose: {}.\n", at_most(&labels, 4, "and"))
+}
+
+/// `worse in availability and latency; better in cost`, or why nothing is.
 pub fn headline(differences: &Differences) -> String {
     let mut parts = Vec::new();
     for alike in Vec::from_iter(differences.differing()).chunk_by(|one, next| one.judgement == next.judgement) {
-        let subject = if parts.is_empty() { count(alike.len(), "metric") } else { alike.len().to_string() };
-        parts.push(format!("{subject} {} {}", if alike.len() == 1 { "is" } else { "are" }, word(alike[0])));
+        let is_lone = matches!(alike[0].judgement, Judgement::Gone | Judgement::New);
+        let topics = distinct(alike.iter().copied().map(if is_lone { plain_name } else { topic }));
+        parts.push(format!("{}{} {}", word(alike[0]), if is_lone { ":" } else { " in" }, at_most(&topics, 4, "and")));
     }
     if !parts.is_empty() {
-        listed(&parts)
+        parts.join("; ")
     } else if differences.shifts.iter().all(|shift| shift.judgement == Judgement::Same) {
         "all metrics are the same in each seed".to_owned()
     } else if differences.seeds < FEWEST_SEEDS {
         format!("no difference can be told from chance with fewer than {FEWEST_SEEDS} seeds")
-    } else if differences.shifts.iter().any(|shift| shift.judgement == Judgement::Tolerated) {
-        "no difference beyond the tolerances can be told from chance".to_owned()
     } else {
-        "no difference can be told from chance".to_owned()
+        "no outcome differs by more than chance and its tolerance".to_owned()
     }
 }
 
@@ -146,7 +175,7 @@ pub fn leading(differences: &Differences) -> Vec<&Shift> {
     let mut shown: Vec<&Shift> = Vec::new();
     for shift in &differences.shifts {
         let is_main = shift.was.max(shift.is) > 0 && !(shift.metric.is_total() && shift.judgement == Judgement::Same);
-        if shift.judgement <= Judgement::Suspect
+        if shift.judgement <= Judgement::SideEffect
             || (is_main && shown.len() < FEW_ROWS && !shown.iter().any(|it| repeats(shift, it)))
         {
             shown.push(shift);
@@ -160,23 +189,35 @@ pub fn section(differences: &Differences) -> String {
     let [was, is] = &differences.labels;
     let title = format!("{is} against {was}: {} ({})", headline(differences), count(differences.seeds, "seed"));
     let sides = if was.chars().count().max(is.chars().count()) <= 20 { [was.as_str(), is] } else { ["from", "to"] };
-    format!("{}\n{}", printable(&title), indented(&table(&leading(differences), sides), 2))
+    format!("{}\n{}", printable(&title), indented(&table(&leading(differences), sides, Names::OfFiles), 2))
 }
 
-fn rows(shifts: &[&Shift], [was, is]: [&str; 2]) -> Vec<[String; 6]> {
+/// How a table names its figures.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Names {
+    Plain,
+    /// As in CSV files, expectations and tolerances.
+    OfFiles,
+}
+
+fn rows(shifts: &[&Shift], [was, is]: [&str; 2], names: Names) -> Vec<[String; 6]> {
     let mut rows = vec![["mean of", was, is, "change", &format!("{CONFIDENCE} % interval"), ""].map(str::to_owned)];
     for shift in shifts.iter().take(MOST_ROWS) {
         let Cells { was, is, difference, interval, result } = Cells::new(shift);
-        rows.push([shift.name.clone(), was, is, difference, interval, result]);
+        let name = if names == Names::Plain { plain_name(shift) } else { shift.name.clone() };
+        rows.push([name, was, is, difference, interval, result]);
     }
     rows
 }
 
 /// The lines below a table: how many rows it lacks, and what its faults and steps are.
-fn notes(shifts: &[&Shift]) -> Vec<String> {
+fn notes(shifts: &[&Shift], names: Names) -> Vec<String> {
     let mut sources = SortedSet::new();
     for shift in shifts.iter().take(MOST_ROWS) {
-        if let Some(((name, _), words)) = shift.name.split_once('.').zip(shift.source.as_ref()) {
+        if let Some(((name, _), words)) = shift.name.split_once('.').zip(shift.words.source.as_ref())
+            && names == Names::OfFiles
+            && !shift.name.starts_with(words)
+        {
             sources.insert(format!("{name}: {}", shorten(words, 100)));
         }
     }
@@ -185,13 +226,14 @@ fn notes(shifts: &[&Shift]) -> Vec<String> {
 }
 
 /// A table for the terminal. It is empty without shifts.
-pub fn table(shifts: &[&Shift], sides: [&str; 2]) -> String {
+pub fn table(shifts: &[&Shift], sides: [&str; 2], names: Names) -> String {
     if shifts.is_empty() {
         return String::new();
     }
-    let rows = Vec::from_iter(rows(shifts, sides).into_iter().map(|row| row.map(|cell| printable(&cell).into_owned())));
+    let rows =
+        Vec::from_iter(rows(shifts, sides, names).into_iter().map(|row| row.map(|cell| printable(&cell).into_owned())));
     let mut text = columns(&rows, true);
-    for note in notes(shifts) {
+    for note in notes(shifts, names) {
         text += &format!("{}\n", printable(&note));
     }
     text
@@ -203,10 +245,10 @@ pub fn markdown(shifts: &[&Shift], sides: [&str; 2]) -> String {
         return String::new();
     }
     let mut lines = Vec::new();
-    for row in rows(shifts, sides) {
+    for row in rows(shifts, sides, Names::OfFiles) {
         lines.push(format!("| {} |", row.map(|cell| escaped(&cell)).join(" | ")));
     }
     lines.insert(1, "| --- | ---: | ---: | ---: | ---: | --- |".to_owned());
-    lines.extend(notes(shifts).iter().map(|note| format!("\n{}", escaped(note))));
+    lines.extend(notes(shifts, Names::OfFiles).iter().map(|note| format!("\n{}", escaped(note))));
     lines.join("\n") + "\n\n"
 }

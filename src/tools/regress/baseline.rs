@@ -9,7 +9,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use clustersim_analysis::chance::Series;
+use clustersim_analysis::chance::{Series, Stated};
 use clustersim_analysis::metrics::{Metric, Tolerance};
 use clustersim_base::digest::Digester;
 use clustersim_base::text::fits;
@@ -155,16 +155,21 @@ impl Baseline {
         fitting.max_by_key(|(pattern, _)| pattern.len()).and_then(|(_, value)| read_tolerance(value))
     }
 
-    /// The tolerance of a figure over several seeds. That of a Service's traffic also covers its
-    /// failed requests.
-    pub fn tolerance_over_seeds(&self, series: &Series) -> Tolerance {
-        let stated =
-            if let (Metric::FailedRequests, Some((_, of_service))) = (series.metric, series.name.split_once('.')) {
-                self.tolerance(&[&series.name, &format!("traffic.{of_service}")])
-            } else {
-                self.tolerance(&[&series.name])
-            };
-        stated.unwrap_or_else(|| series.metric.tolerance())
+    /// What the tolerances say about a figure over several seeds. One for a Service's traffic also
+    /// covers its failed requests. These then decide instead of the shares that follow from them.
+    pub fn stated(&self, series: &Series) -> Stated {
+        let metric = series.metric;
+        let owner = series.name.strip_suffix(metric.name()).unwrap_or_default();
+        let of_requests = || {
+            let own = format!("{owner}{}", Metric::FailedRequests.name());
+            self.tolerance(&[&own, &format!("traffic.{}", own.split_once('.')?.1)])
+        };
+        let own = if metric == Metric::FailedRequests { of_requests() } else { self.tolerance(&[&series.name]) };
+        match own {
+            Some(tolerance) => Stated::Tolerance(tolerance),
+            None if metric.follows_failed_requests() && of_requests().is_some() => Stated::Excluded,
+            None => Stated::Nothing,
+        }
     }
 
     pub fn file(folder: &Path, name: &str) -> PathBuf {

@@ -3,18 +3,18 @@
 
 use std::path::Path;
 
-use clustersim_analysis::chance::{Judgement, Samples, shifts};
 use clustersim_analysis::metrics::Metric;
-use clustersim_simulation::policy::command_suffix;
 use clustersim_simulator::engine::record::Record;
 use clustersim_whatif::advice::search::cost;
 
 use super::baseline::{Checkpoints, RecordedExpectation, changed};
 use super::difference::{self, DifferenceSearch};
 use super::facts::Facts;
-use super::recorded::{self, RecordedSamples};
-use super::{Baseline, BaselineChanges, Bless, Case, ChangedExpectation, Check, Divergence, figures, start_order};
-use crate::differences::Differences;
+use super::recorded::RecordedSamples;
+use super::trial::Trial;
+use super::{
+    Baseline, BaselineChanges, Bless, Case, ChangedExpectation, Check, Divergence, figures, length, start_order,
+};
 use crate::sweep::plan::run_command;
 use crate::sweep::{self, Outcome, SweepError};
 
@@ -42,7 +42,7 @@ pub(super) fn bless(case: &Case, record: Record, baselines: &Path, bless: Bless)
             return Ok(panic);
         }
         baseline.violations.extend(violations_of_other_seeds(case, &outcomes));
-        baseline.samples = Some(RecordedSamples::new(&outcomes, order));
+        baseline.samples = Some(RecordedSamples::new(&outcomes, order, case.plan.duration));
     }
     baseline.keep_tolerances(before);
     baseline.write(baselines, &facts).map_err(SweepError::Write)?;
@@ -52,13 +52,12 @@ pub(super) fn bless(case: &Case, record: Record, baselines: &Path, bless: Bless)
 pub(super) fn check(case: &Case, record: Record, baselines: &Path) -> Result<Check, SweepError> {
     let Some(baseline) = &case.baseline else { return Ok(Check::Missing) };
     let Some(recorded) = &baseline.samples else { return Ok(check_one_seed(case, baseline, &record, baselines)) };
-    let was = recorded.read().expect("the samples were checked when the baseline was read");
-    // A baseline of an earlier version has no figure of these metrics.
-    let knows_incidents = was.series.iter().any(|series| Metric::OF_INCIDENTS.contains(&series.metric));
-    let unknown: &[Metric] = if knows_incidents { &[] } else { &Metric::OF_INCIDENTS };
+    let mut was = recorded.read().expect("the samples were checked when the baseline was read");
+    let unknown: &[Metric] = if recorded.is_old() { &Metric::NEWER } else { &[] };
+    was.series.retain(|series| !unknown.contains(&series.metric));
     let mut first = Outcome::from_record(&record);
     first.readings.forget(unknown);
-    let mut changes = of_first_seed(case, baseline, Some(&was), &record);
+    let mut changes = of_first_seed(case, baseline, &record);
     // The same program gives the same results for the same scenario, so the other seeds are known.
     // A user's policy may have changed, though.
     if !changes.other_scenario && !case.has_external_policy() && !changes.has_any() && recorded.began_with(&first) {
@@ -74,21 +73,23 @@ pub(super) fn check(case: &Case, record: Record, baselines: &Path) -> Result<Che
     }
     changes.violations.extend(violations_of_other_seeds(case, &outcomes));
     changes.violations.retain(|violation| !baseline.violations.contains(violation));
-    let compare = |outcomes: &[Outcome]| {
-        let mut is = recorded::samples(outcomes);
-        is.series.retain(|series| !unknown.contains(&series.metric));
-        let shifts = shifts(&was, &is, 1, &|series| baseline.tolerance_over_seeds(series));
-        Differences { labels: ["was", "is"].map(str::to_owned), seeds: was.seeds, shifts }
-    };
-    let mut differences = compare(&outcomes);
-    if is_reordered && differences.differing().next().is_some() {
-        differences = compare(&in_order_of(recorded, case)?);
+    let mut trial = Trial::new(case, baseline, &was, unknown, outcomes);
+    if let Some(length) = recorded.length().filter(|length| trial.may_follow_length(*length)) {
+        trial.repeat_with(length::setting(length))?;
+        changes.old_length = Some(length);
+    }
+    if is_reordered && trial.differs() {
+        trial.repeat_in_order(&recorded.start_order)?;
         changes.in_old_order = true;
     }
-    if let Some(gravest) = differences.shifts.first().filter(|shift| shift.judgement <= Judgement::Suspect) {
-        changes.example =
-            Some(run_command(&case.scenario, seed_at(case, gravest.example), &case.sets) + &command_suffix(&case.plan));
-    }
+    changes.more_seeds = trial.confirm_rare_events()?;
+    // The seeds together decide about an expectation that both sides have judged.
+    changes
+        .expectations
+        .retain(|it| it.was.flatten().is_none() || it.is.flatten().is_none() || trial.has_changed(&it.description));
+    changes.example = trial.example();
+    let (table, differences) = trial.results();
+    changes.table = Some(table);
     changes.differences = Some(differences);
     if !changes.has_any() {
         return Ok(Check::Alike(Box::new(changes)));
@@ -97,7 +98,7 @@ pub(super) fn check(case: &Case, record: Record, baselines: &Path) -> Result<Che
 }
 
 fn check_one_seed(case: &Case, baseline: &Baseline, record: &Record, baselines: &Path) -> Check {
-    let mut changes = of_first_seed(case, baseline, None, record);
+    let mut changes = of_first_seed(case, baseline, record);
     changes.figures = changed(baseline, &figures::figures(record, baseline.coverage()));
     if !changes.has_any() && record.violations.len() == baseline.violations.len() {
         return Check::Same;
@@ -107,7 +108,7 @@ fn check_one_seed(case: &Case, baseline: &Baseline, record: &Record, baselines: 
 }
 
 /// The changes of the expectations, the invariants and the digest.
-fn of_first_seed(case: &Case, baseline: &Baseline, samples: Option<&Samples>, record: &Record) -> BaselineChanges {
+fn of_first_seed(case: &Case, baseline: &Baseline, record: &Record) -> BaselineChanges {
     let other_scenario = case.has_changed_since(baseline);
     let digest = record.digest.to_string();
     let violations = record.violations.iter().map(|violation| violation.to_string());
@@ -115,9 +116,12 @@ fn of_first_seed(case: &Case, baseline: &Baseline, samples: Option<&Samples>, re
         other_scenario,
         figures: Vec::new(),
         differences: None,
+        table: None,
+        old_length: None,
+        more_seeds: None,
         in_old_order: false,
         example: None,
-        expectations: expectations(baseline, samples, other_scenario, record),
+        expectations: expectations(baseline, other_scenario, record),
         violations: violations.filter(|violation| !baseline.violations.contains(violation)).collect(),
         digest: (!baseline.ignores_digest() && digest != baseline.digest).then(|| (baseline.digest.clone(), digest)),
         divergence: Divergence::None,
@@ -139,13 +143,7 @@ fn start_order_of(case: &Case, record: &Record) -> Result<Vec<String>, SweepErro
     Ok(start_order::of(&loaded.plan, record))
 }
 
-fn in_order_of(recorded: &RecordedSamples, case: &Case) -> Result<Vec<Outcome>, SweepError> {
-    let seeds = Vec::from_iter((0..recorded.seeds).map(|position| seed_at(case, position)));
-    let restore = |plan: &mut _| start_order::restore(plan, &recorded.start_order);
-    sweep::with_seeds(&case.source, &case.sets, &seeds, &restore, &|| {}).map_err(SweepError::Input)
-}
-
-fn seed_at(case: &Case, position: usize) -> u64 {
+pub(super) fn seed_at(case: &Case, position: usize) -> u64 {
     case.seed.wrapping_add(position as u64)
 }
 
@@ -172,13 +170,7 @@ fn violations_of_other_seeds(case: &Case, outcomes: &[Outcome]) -> Vec<String> {
 
 /// The expectations with another result. While the scenario is the same, they are compared in their
 /// order, since another version of the program may describe them in other words.
-/// One seed decides nothing about an expectation whose result varies among the `samples`.
-fn expectations(
-    baseline: &Baseline,
-    samples: Option<&Samples>,
-    other_scenario: bool,
-    record: &Record,
-) -> Vec<ChangedExpectation> {
+fn expectations(baseline: &Baseline, other_scenario: bool, record: &Record) -> Vec<ChangedExpectation> {
     let are_same =
         baseline.expectations.iter().zip(&record.expectations).all(|(was, is)| is.is_named(&was.description));
     let in_order = (!other_scenario || are_same) && baseline.expectations.len() == record.expectations.len();
@@ -190,7 +182,7 @@ fn expectations(
         };
         let was = former.map(|former| baseline.expectations[former].held);
         let is = Some(verdict.reached.then_some(verdict.held));
-        if was != is && !samples.zip(former).is_some_and(|(samples, former)| samples.expectation_varies(former)) {
+        if was != is {
             changed.push(ChangedExpectation {
                 description: verdict.description.to_string(),
                 was,

@@ -18,13 +18,13 @@ pub fn xml(cases: &[Case], checks: &[Check]) -> String {
             let kind =
                 if matches!(check, Check::Panicked(_)) { NonSuccessKind::Error } else { NonSuccessKind::Failure };
             status = TestCaseStatus::non_success(kind);
-            status.set_message(text::headline(check)).set_description(text::details(check));
+            status.set_message(text::headline(check)).set_description(text::details(check, true));
         }
         let mut test = TestCase::new(case.name.as_str(), status);
         test.set_classname("sim.regress");
         let mut remarks = text::doubts(case);
         if check.held() {
-            remarks += &text::details(check);
+            remarks += &text::details(check, false);
         }
         if !remarks.is_empty() {
             test.set_system_out(remarks);

@@ -11,7 +11,7 @@ use crate::layout::indented;
 pub fn report(cases: &[Case], checks: &[Check], bless: &str) -> String {
     let mut page = format!("## sim regress: {}\n\n", text::totals(checks));
     for (case, check) in cases.iter().zip(checks) {
-        if check.held() && text::details(check).is_empty() && case.doubts().is_empty() {
+        if check.held() && text::details(check, false).is_empty() && case.doubts().is_empty() {
             continue;
         }
         page +=
@@ -20,6 +20,7 @@ pub fn report(cases: &[Case], checks: &[Check], bless: &str) -> String {
             page += &format!("{}\n\n", escaped(line));
         }
         let Some(changes) = check.changes() else { continue };
+        page.extend(changes.table.as_ref().map(|table| table.markdown()));
         for line in text::introduction(changes).lines().filter(|line| !line.is_empty()) {
             page += &format!("{}\n\n", escaped(line));
         }

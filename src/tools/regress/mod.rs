@@ -18,10 +18,12 @@ pub mod difference;
 pub mod facts;
 pub mod figures;
 pub mod junit;
+mod length;
 pub mod markdown;
 mod recorded;
 mod start_order;
 pub mod text;
+mod trial;
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -29,7 +31,7 @@ use std::sync::OnceLock;
 pub use baseline::Baseline;
 use baseline::{ChangedFigure, content};
 use clustersim_analysis::chance::Judgement;
-use clustersim_base::Order;
+use clustersim_base::{Duration, Order};
 use clustersim_manifest::{InputError, Warning};
 use clustersim_scenario::Source;
 use clustersim_simulation::input::kinds::InputKind;
@@ -39,6 +41,7 @@ use difference::Side;
 use rayon::prelude::*;
 
 use crate::differences::Differences;
+use crate::options::OptionTable;
 use crate::sweep::SweepError;
 use crate::sweep::plan::Seeds;
 
@@ -124,6 +127,13 @@ impl Case {
             .is_some_and(|it| it.samples.is_none() && it.ignores_digest() && self.has_changed_since(it))
     }
 
+    /// Whether an edited scenario is judged by a baseline whose seeds lack the shares.
+    pub fn has_old_outcomes(&self) -> bool {
+        self.baseline
+            .as_ref()
+            .is_some_and(|it| it.samples.as_ref().is_some_and(|it| it.is_old()) && self.has_changed_since(it))
+    }
+
     /// Whether the case is simulated: its run is either recorded or compared with a baseline.
     pub fn needs_run(&self, bless: Option<Bless>) -> bool {
         bless.is_some() || self.baseline.is_some()
@@ -201,6 +211,12 @@ pub struct BaselineChanges {
     pub figures: Vec<ChangedFigure>,
     /// The figures of a baseline with several seeds.
     pub differences: Option<Differences>,
+    /// The outcomes of both sides, if there are `differences`.
+    pub table: Option<OptionTable>,
+    /// They come from runs that last this long, as those of the baseline do.
+    pub old_length: Option<Duration>,
+    /// The number of seeds that have decided about a rare event, if it needed more.
+    pub more_seeds: Option<usize>,
     /// They come from runs in which the workloads start in the order of the baseline.
     pub in_old_order: bool,
     /// The command that repeats a run with the gravest of these differences.

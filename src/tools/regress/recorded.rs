@@ -2,7 +2,7 @@
 
 use clustersim_analysis::chance::{EXPECTATION, FEWEST_SEEDS, Samples, Series};
 use clustersim_analysis::metrics::{Better, Metric, Millionths, ONE, Observation};
-use clustersim_base::SortedMap;
+use clustersim_base::{Duration, SortedMap};
 use serde::{Deserialize, Serialize};
 use serde_json::Number;
 
@@ -26,6 +26,9 @@ pub struct RecordedSamples {
     version: String,
     /// A digest of the first run and of the figures below.
     fingerprint: String,
+    /// See [`super::length`]. The versions up to 0.6.0 did not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    duration_millis: Option<u64>,
     /// See [`super::start_order`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub start_order: Vec<String>,
@@ -68,19 +71,29 @@ pub fn samples(outcomes: &[Outcome]) -> Samples {
 }
 
 impl RecordedSamples {
-    pub fn new(outcomes: &[Outcome], start_order: Vec<String>) -> RecordedSamples {
+    pub fn new(outcomes: &[Outcome], start_order: Vec<String>, length: Duration) -> RecordedSamples {
         let Samples { seeds, sources, series } = samples(outcomes);
         let figures = series.iter().map(|series| (series.name.clone(), RecordedSeries::new(series))).collect();
         let mut recorded = RecordedSamples {
             seeds,
             version: VERSION.to_owned(),
             fingerprint: String::new(),
+            duration_millis: Some(length.as_millis()),
             start_order,
             sources,
             figures,
         };
         recorded.fingerprint = recorded.fingerprint_with(&outcomes[0]);
         recorded
+    }
+
+    pub fn length(&self) -> Option<Duration> {
+        self.duration_millis.map(Duration::from_millis)
+    }
+
+    /// Whether it is from a version that lacked [`Metric::NEWER`].
+    pub fn is_old(&self) -> bool {
+        self.duration_millis.is_none()
     }
 
     fn fingerprint_with(&self, first: &Outcome) -> String {

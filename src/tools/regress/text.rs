@@ -4,25 +4,27 @@
 
 use clustersim_analysis::chance::{Judgement, Shift};
 use clustersim_base::text::printable;
-use clustersim_base::words::{listed, plain_count};
+use clustersim_base::words::{listed, plain_count, span};
 use clustersim_base::{Duration, Order};
 
 use super::baseline::{ChangedFigure, tolerance_words};
 use super::difference::{FirstDifference, Side};
 use super::{BaselineChanges, Case, ChangedExpectation, Check, Divergence, figures};
-use crate::differences;
+use crate::differences::{self, text::Names};
 use crate::layout::{columns, indented};
 
 /// The maximum number of figures per scenario in the output. The others are counted.
 const MOST_FIGURES: usize = 20;
+/// The same below a table of outcomes, unless the output is verbose.
+const FEW_FIGURES: usize = 6;
 
 /// All results and their totals. `bless` is the command that records new baselines.
-pub fn suite(cases: &[Case], checks: &[Check], bless: &str) -> String {
+pub fn suite(cases: &[Case], checks: &[Check], bless: &str, is_verbose: bool) -> String {
     let mut text = String::new();
     let width = cases.iter().map(|case| case.name.chars().count()).max().unwrap_or(0);
     for (case, check) in cases.iter().zip(checks) {
         text.push_str(&format!("{} {:width$}  {}\n", mark(check), case.name, result(case, check)));
-        text.push_str(&indented(&(doubts(case) + &details(check)), 4));
+        text.push_str(&indented(&(doubts(case) + &details(check, is_verbose)), 4));
     }
     text.push_str(&format!("{}\n", totals(checks)));
     if needs_blessing(checks) {
@@ -78,6 +80,7 @@ pub fn headline(check: &Check) -> String {
     match check {
         Check::Same => "unchanged".to_owned(),
         Check::Alike(changes) if changes.example.is_some() => "unchanged, as far as the seeds can tell".to_owned(),
+        Check::Alike(changes) if !explanation(changes).is_empty() => "unchanged in all outcomes".to_owned(),
         Check::Alike(_) => "unchanged".to_owned(),
         Check::Missing => "there is no baseline".to_owned(),
         Check::Panicked(words) => format!("the simulator panicked: {words}"),
@@ -116,15 +119,34 @@ pub fn headline(check: &Check) -> String {
     }
 }
 
-/// The differences, shown below the headline.
-pub fn details(check: &Check) -> String {
+/// The differences, shown below the headline. Verbose output also has the figures that only
+/// explain, and the first facts that differ.
+pub fn details(check: &Check, is_verbose: bool) -> String {
     let Some(changes) = check.changes() else { return String::new() };
-    let table = differences::text::table(&notable(changes), ["was", "is"]) + &hints(changes);
-    if check.held() {
-        changes.expectations.iter().map(of_expectation).collect::<String>() + &table
+    let Some((table, differences)) = changes.table.as_ref().zip(changes.differences.as_ref()) else {
+        return introduction(changes) + &of_one_seed(changes);
+    };
+    let mut shifts = notable(changes);
+    let mut text = if shifts.is_empty() && !is_verbose { String::new() } else { table.text(is_verbose) };
+    text +=
+        &if check.held() { changes.expectations.iter().map(of_expectation).collect() } else { introduction(changes) };
+    if is_verbose {
+        shifts.extend(differences.shifts.iter().filter(|shift| shift.judgement == Judgement::SideEffect));
+        text += &differences::text::table(&shifts, ["was", "is"], Names::OfFiles);
     } else {
-        introduction(changes) + &table + &of_one_seed(changes)
+        // A figure with a column says nothing new here.
+        shifts.retain(|shift| table.columns.iter().all(|column| column.figure != shift.name));
+        let told = Vec::from_iter(table.columns.iter().map(|it| (Some(it.outcome), &it.words.subject, it.judgement)));
+        shifts.retain(|shift| !told.contains(&(shift.outcome, &shift.words.subject, shift.judgement)));
+        shifts.truncate(FEW_FIGURES);
+        text += &(differences::text::table(&shifts, ["was", "is"], Names::Plain) + &explanation(changes));
     }
+    text += &hints(changes);
+    if (is_verbose || changes.digest.is_some()) && !check.held() { text + &of_one_seed(changes) } else { text }
+}
+
+fn explanation(changes: &BaselineChanges) -> String {
+    differences::text::explanation(changes.differences.as_slice())
 }
 
 /// The figures that differ over the seeds, or may.
@@ -135,6 +157,12 @@ pub(super) fn notable(changes: &BaselineChanges) -> Vec<&Shift> {
 
 pub(super) fn hints(changes: &BaselineChanges) -> String {
     let mut text = String::new();
+    if let Some(length) = changes.old_length {
+        text += &format!("compared in runs of the baseline's duration, {}\n", span(length));
+    }
+    if let Some(seeds) = changes.more_seeds {
+        text += &format!("a rare event was judged by {seeds} seeds of the scenario\n");
+    }
     if changes.in_old_order {
         text.push_str("compared in the baseline's order of workloads: in the new one, pods start on other nodes\n");
     }

@@ -100,6 +100,7 @@ fn with_loss(plan: &Plan, record: &Record, lost: &SortedSet<&str>) -> Plan {
         lookup: None,
         area: Area::default(),
         drawn: None,
+        entry: None,
     });
     plan.steps.extend(lost.iter().map(|node| {
         let action = Action::Delete { key: Key::node(node), grace_seconds: None, propagation: Propagation::Background };

@@ -12,10 +12,12 @@
 //! A [`shard`] is the part of a sweep that one machine simulates.
 
 pub mod outcome;
+mod page;
 pub mod picture;
 pub mod plan;
 pub mod resume;
 mod runner;
+mod settings;
 pub mod shard;
 pub mod slide;
 pub mod statistics;
@@ -27,11 +29,12 @@ pub mod text;
 use std::path::Path;
 
 use clustersim_analysis::metrics::{self, Figure};
+use clustersim_canvas::Canvas;
 use clustersim_report::ReportError;
 use clustersim_report::folder::{self, pictures};
 use clustersim_report::tables::study::{allocation, fragmentation};
 
-use crate::differences;
+use crate::{differences, options};
 
 pub use outcome::Outcome;
 pub use plan::{Sweep, Variation};
@@ -66,6 +69,7 @@ const TABLE: &str = "sweep.csv";
 const ALLOCATION: &str = "allocation.csv";
 const FRAGMENTATION: &str = "fragmentation.csv";
 const SUMMARY: &str = "summary.json";
+const PAGE: &str = "report.html";
 const PICTURE: &str = "sweep.png";
 const DIFFERENCES: &str = "differences.csv";
 const PICTURE_OF_DIFFERENCES: &str = "differences.png";
@@ -73,16 +77,16 @@ const PICTURE_OF_DIFFERENCES: &str = "differences.png";
 /// The names of all files that [`write_all`] may change.
 pub fn files(plots: bool) -> Vec<String> {
     let mut names =
-        Vec::from([TABLE, ALLOCATION, FRAGMENTATION, DIFFERENCES, SUMMARY, resume::FILE].map(str::to_owned));
+        Vec::from([TABLE, ALLOCATION, FRAGMENTATION, DIFFERENCES, SUMMARY, PAGE, resume::FILE].map(str::to_owned));
     if plots {
         names.extend([PICTURE, PICTURE_OF_DIFFERENCES].into_iter().flat_map(pictures::files));
     }
     names
 }
 
-/// Writes `sweep.csv`, `sweep.png` and `summary.json`, the differences between variations, and for
-/// studies of the scheduler also `allocation.csv` and `fragmentation.csv`. Last, it removes the
-/// sweep from the resume file.
+/// Writes `sweep.csv`, `sweep.png`, `report.html` and `summary.json`, the differences between
+/// variations, and for studies of the scheduler also `allocation.csv` and `fragmentation.csv`.
+/// Last, it removes the sweep from the resume file.
 pub fn write_all(results: &SweepResults, summary: &SweepSummary, dir: &Path, plots: bool) -> Result<(), ReportError> {
     let mut written = vec![
         folder::write(dir, TABLE, |path| std::fs::write(path, table::csv(results))),
@@ -93,13 +97,26 @@ pub fn write_all(results: &SweepResults, summary: &SweepSummary, dir: &Path, plo
         written.push(folder::write(dir, ALLOCATION, |path| std::fs::write(path, allocation(&studies))));
         written.push(folder::write(dir, FRAGMENTATION, |path| std::fs::write(path, fragmentation(&studies))));
     }
-    if plots {
-        let draw = || study::picture(results).unwrap_or_else(|| picture::draw(summary));
-        written.push(pictures::write(dir, PICTURE, draw));
-    }
+    let picture = plots.then(|| draw(results, summary));
+    written.push(folder::write(dir, PAGE, |path| std::fs::write(path, page::html(summary, picture.as_ref()))));
+    written.extend(picture.map(|canvas| pictures::write(dir, PICTURE, || canvas)));
     written.push(write_differences(summary, dir, plots));
     written.into_iter().collect::<Result<(), _>>()?;
     resume::finish(dir, results.sweep, &results.build)
+}
+
+fn draw(results: &SweepResults, summary: &SweepSummary) -> Canvas {
+    if let Some(canvas) = study::picture(results) {
+        return canvas;
+    }
+    if summary.variations.len() == 1 {
+        return picture::draw(summary);
+    }
+    let about = format!(
+        "{}  ·  seeds {} to {}  ·  {}",
+        summary.name, summary.first_seed, summary.last_seed, summary.table.heading
+    );
+    options::picture::draw(&summary.table, &about, settings::curves(results.sweep).as_ref())
 }
 
 fn write_differences(summary: &SweepSummary, dir: &Path, plots: bool) -> Result<(), ReportError> {

@@ -1,11 +1,10 @@
-//! `sweep.png`: the distributions of the figures or, with two varied fields, the medians for each
-//! pair of values.
+//! `sweep.png` of a sweep without variations: the distributions of the figures.
 
 use clustersim_analysis::metrics::{Metric, Source};
 use clustersim_base::Order;
 use clustersim_base::text::shorten;
 use clustersim_base::words::{count, grouped};
-use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
+use clustersim_canvas::{Canvas, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::axis::round_up;
 
 use super::statistics::ValueDistribution;
@@ -14,19 +13,14 @@ use super::summary::{Statistics, SweepSummary, seconds};
 const TITLE: &str = "Results of many seeds";
 /// The maximum number of figures in the picture. `summary.json` has all of them.
 const MOST_FIGURES: usize = 12;
-/// The maximum number of variations in the picture, one lane each.
-const MOST_LANES: usize = 16;
+const LANE: f64 = 74.0;
 /// The left edge of the lanes, and the width for numbers on their right.
-const LABELS: f64 = 250.0;
+const LABELS: f64 = 30.0;
 const NUMBERS: f64 = 430.0;
 const BINS: usize = 120;
 
-pub fn draw(summary: &SweepSummary) -> Canvas {
-    if let [_, _] = summary.vary[..] { heat_maps(summary) } else { distributions(summary) }
-}
-
-/// The figures that are drawn: those that are not missing or zero in every run. Those that differ
-/// between variations come first, and then the failed requests.
+/// The figures that are drawn: those that are not missing or zero in every run. The failed
+/// requests come first.
 fn shown(summary: &SweepSummary) -> Vec<usize> {
     let Some(first) = summary.variations.first() else { return Vec::new() };
     let is_requests = |figure: usize| first.figures[figure].of.metric == Metric::FailedRequests;
@@ -36,22 +30,17 @@ fn shown(summary: &SweepSummary) -> Vec<usize> {
         let same = first.figures.iter().filter(|other| other.of.metric == of.metric && other.of.subject == of.subject);
         is_requests(figure) && of.source == Source::All && same.count() == 2
     };
-    let worth = |figure: &usize| {
-        let mut all = summary.variations.iter().filter_map(|part| part.figures[*figure].distribution.as_ref());
-        all.any(|distribution| distribution.max() > 0)
-    };
+    let worth = |figure: usize| first.figures[figure].distribution.as_ref().is_some_and(|values| values.max() > 0);
     let mut shown = summary.telling_figures();
-    shown.retain(|(figure, _)| worth(figure) && !is_sum_of_one(*figure));
-    shown.order_by_key(|&(figure, differs)| (!differs, !is_requests(figure)));
-    shown.into_iter().map(|(figure, _)| figure).take(MOST_FIGURES).collect()
+    shown.retain(|figure| worth(*figure) && !is_sum_of_one(*figure));
+    shown.order_by_key(|figure| !is_requests(*figure));
+    shown.truncate(MOST_FIGURES);
+    shown
 }
 
 fn header(canvas: &mut Canvas, summary: &SweepSummary, legend: &[(Swatch, String)]) {
     canvas.text(MARGIN, 34.0, TITLE).size(25.0).bold().draw();
     let mut subtitle = format!("{}  ·  seeds {} to {}", summary.name, summary.first_seed, summary.last_seed);
-    if summary.variations.len() > 1 {
-        subtitle.push_str(&format!("  ·  {}", count(summary.variations.len(), "variation")));
-    }
     subtitle.push_str(&format!(
         "  ·  {} of {} passed",
         grouped(summary.held.held as u64),
@@ -98,16 +87,11 @@ fn no_figures(canvas: &mut Canvas, summary: &SweepSummary) {
     }
 }
 
-/// One panel per figure and one lane per variation, with a histogram, the median with its interval,
-/// and the 95th percentile.
-fn distributions(summary: &SweepSummary) -> Canvas {
+/// One panel per figure, with a histogram, the median with its interval, and the 95th percentile.
+pub fn draw(summary: &SweepSummary) -> Canvas {
     let figures = shown(summary);
-    let lanes = summary.variations.len().min(MOST_LANES);
-    let lane = if lanes == 1 { 74.0 } else { 46.0 };
-    let panel = 34.0 + lanes as f64 * lane + 42.0;
-    let rest = if summary.variations.len() > lanes { 30.0 } else { 0.0 };
-    let height = HEADER + (figures.len() as f64 * panel).max(180.0) + rest + 10.0;
-    let mut canvas = Canvas::new(WIDTH, height);
+    let panel = 34.0 + LANE + 42.0;
+    let mut canvas = Canvas::new(WIDTH, HEADER + (figures.len() as f64 * panel).max(180.0) + 10.0);
     let legend = [
         (Swatch::Fill(palette::BLUE.lighter(0.35)), "runs, by value".to_owned()),
         (Swatch::Line(palette::VERMILLION), "median".to_owned()),
@@ -120,55 +104,29 @@ fn distributions(summary: &SweepSummary) -> Canvas {
     }
     for (place, &figure) in figures.iter().enumerate() {
         let top = HEADER + place as f64 * panel;
-        let parts: Vec<&Statistics> = summary.variations.iter().take(lanes).map(|part| &part.figures[figure]).collect();
-        let values = |end: fn(&ValueDistribution) -> u64| {
-            parts.iter().filter_map(move |part| part.distribution.as_ref().map(end))
-        };
-        let scale = Scale::new(
-            parts[0].of.metric,
-            values(ValueDistribution::min).min().unwrap_or(0),
-            values(ValueDistribution::max).max().unwrap_or(0),
-        );
-        canvas.text(MARGIN, top + 16.0, &caption(parts[0])).size(15.0).bold().draw();
-        for (number, part) in parts.iter().enumerate() {
-            let from = top + 34.0 + number as f64 * lane;
-            if number % 2 == 0 {
-                canvas.rect(scale.left, from, scale.right, from + lane, palette::LANE);
-            }
-            scale.grid(&mut canvas, from, from + lane);
-            if lanes > 1 {
-                let values: Vec<&str> = summary.variations[number].values.values().map(String::as_str).collect();
-                let label = shorten(&values.join(", "), 26);
-                canvas.text(scale.left - 12.0, from + lane / 2.0, &label).size(14.0).right().draw();
-            }
-            draw_lane(&mut canvas, &scale, part, from + 3.0, from + lane - 3.0);
-        }
-        let paths: Vec<&str> = summary.vary.iter().map(|vary| vary.path.as_str()).collect();
-        if lanes > 1 {
-            let label = shorten(&paths.join(", "), 34);
-            canvas
-                .text(MARGIN, top + 34.0 + lanes as f64 * lane + 18.0, &label)
-                .size(12.0)
-                .colour(palette::SUBTLE)
-                .draw();
-        }
-        scale.labels(&mut canvas, top + 34.0 + lanes as f64 * lane);
-    }
-    if rest > 0.0 {
-        let text = format!("{} more are in summary.json", count(summary.variations.len() - lanes, "variation"));
-        canvas.text(MARGIN, height - 24.0, &text).size(14.0).colour(palette::SUBTLE).draw();
+        let figure = &summary.variations[0].figures[figure];
+        let Some(values) = &figure.distribution else { continue };
+        let scale = Scale::new(figure.of.metric, values.min(), values.max());
+        canvas.text(MARGIN, top + 16.0, &caption(figure)).size(15.0).bold().draw();
+        let from = top + 34.0;
+        canvas.rect(scale.left, from, scale.right, from + LANE, palette::LANE);
+        scale.grid(&mut canvas, from, from + LANE);
+        draw_lane(&mut canvas, &scale, figure, values, from + 3.0, from + LANE - 3.0);
+        scale.labels(&mut canvas, from + LANE);
     }
     canvas
 }
 
-fn draw_lane(canvas: &mut Canvas, scale: &Scale, figure: &Statistics, top: f64, bottom: f64) {
+fn draw_lane(
+    canvas: &mut Canvas,
+    scale: &Scale,
+    figure: &Statistics,
+    distribution: &ValueDistribution,
+    top: f64,
+    bottom: f64,
+) {
     let middle = (top + bottom) / 2.0;
     let right = scale.right + 16.0;
-    let Some(distribution) = &figure.distribution else {
-        let words = if figure.never > 0 { "never happened" } else { "not affected" };
-        canvas.text(right, middle, words).size(13.0).colour(palette::SUBTLE).draw();
-        return;
-    };
     if let Some((low, high)) = distribution.median_interval() {
         canvas.rect(scale.x(low), top, scale.x(high).max(scale.x(low) + 1.0), bottom, palette::ORANGE.lighter(0.55));
     }
@@ -252,69 +210,4 @@ impl Scale {
 fn number(value: f64) -> String {
     let text = format!("{value:.3}");
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
-}
-
-/// One map per figure, with a row for each value of the first field and a column for each value of
-/// the second. The first map shows the share of runs in which everything held.
-fn heat_maps(summary: &SweepSummary) -> Canvas {
-    let (down, across) = (&summary.vary[0], &summary.vary[1]);
-    let figures = shown(summary);
-    let (rows, columns) = (down.values.len(), across.values.len());
-    let cell = (26.0f64).max((220.0 / rows as f64).min(44.0));
-    let map = 34.0 + rows as f64 * cell + 66.0;
-    // Two maps per line.
-    let lines = (figures.len() + 1).div_ceil(2);
-    let mut canvas = Canvas::new(WIDTH, HEADER + lines as f64 * map + 10.0);
-    let legend = [(
-        Swatch::Fill(Colour::heat(0.7)),
-        "darker colours are larger values; each map of medians has its own scale".to_owned(),
-    )];
-    header(&mut canvas, summary, &legend);
-    let held: Vec<Option<f64>> = summary.variations.iter().map(|part| Some(part.held.share * 100.0)).collect();
-    let mut maps = vec![("all expectations and invariants passed: % of the runs".to_owned(), held)];
-    for figure in figures {
-        let medians = summary.variations.iter().map(|part| part.figures[figure].median).collect();
-        maps.push((format!("median, {}", caption(&summary.variations[0].figures[figure])), medians));
-    }
-    for (place, (caption, values)) in maps.iter().enumerate() {
-        let half = (WIDTH - 2.0 * MARGIN) / 2.0;
-        let (left, top) = (MARGIN + (place % 2) as f64 * half, HEADER + (place / 2) as f64 * map);
-        canvas.text(left, top + 16.0, &shorten(caption, 84)).size(15.0).bold().draw();
-        let (first, right) = (left + 150.0, left + half - 30.0);
-        let width = (right - first) / columns as f64;
-        let known = || values.iter().flatten().copied();
-        let most = known().fold(0.0, f64::max);
-        // Differences below 2 % don't get strong colours. Shares of runs are coloured on the range
-        // from 0 to 100 %.
-        let (least, most) = if place == 0 { (0.0, 100.0) } else { (known().fold(most * 0.98, f64::min), most) };
-        for (number_of, value) in values.iter().enumerate() {
-            let (row, column) = (number_of / columns, number_of % columns);
-            let (x, y) = (first + column as f64 * width, top + 34.0 + row as f64 * cell);
-            let share = value.map(|value| (value - least) / (most - least).max(1e-9));
-            match share {
-                Some(share) => canvas.rect(x, y, x + width - 1.0, y + cell - 1.0, Colour::heat(share)),
-                None => canvas.hatch(x, y, x + width - 1.0, y + cell - 1.0, palette::BACKGROUND, palette::GRID),
-            }
-            if width >= 44.0 {
-                let text = value.map_or_else(|| "never".to_owned(), |value| number((value * 10.0).round() / 10.0));
-                let colour = if share.is_some_and(|share| share > 0.5) { palette::BACKGROUND } else { palette::TEXT };
-                canvas.text(x + width / 2.0, y + cell / 2.0, &text).size(13.0).colour(colour).centre().draw();
-            }
-        }
-        for (row, value) in down.values.iter().enumerate() {
-            let y = top + 34.0 + (row as f64 + 0.5) * cell;
-            canvas.text(first - 10.0, y, &shorten(value, 16)).size(13.0).right().draw();
-        }
-        // Labels that would touch are left out.
-        let every = (44.0 / width).ceil().max(1.0) as usize;
-        let foot = top + 34.0 + rows as f64 * cell;
-        for (column, value) in across.values.iter().enumerate().step_by(every) {
-            let x = first + (column as f64 + 0.5) * width;
-            let letters = ((width * every as f64 / 8.0) as usize).max(4);
-            canvas.text(x, foot + 14.0, &shorten(value, letters)).size(13.0).centre().draw();
-        }
-        let axes = format!("across: {}   ·   down: {}", shorten(&across.path, 44), shorten(&down.path, 44));
-        canvas.text((first + right) / 2.0, foot + 36.0, &axes).size(12.0).colour(palette::SUBTLE).centre().draw();
-    }
-    canvas
 }

@@ -105,19 +105,22 @@ fn short_setting(setting: &str) -> &str {
 /// The length of a line of a lane's name.
 const LETTERS: usize = 25;
 
-/// A short name of the variation with this number.
-pub(super) fn label(sweep: &super::Sweep, variation: usize) -> String {
-    let values = &sweep.variations[variation].values;
-    let settings = sweep.vary.iter().zip(values).map(|(varied, value)| format!("{}={value}", varied.path));
-    let label = settings.map(|setting| short_setting(&setting).to_owned()).collect::<Vec<_>>().join(", ");
-    if label.chars().count() <= LETTERS { label } else { values.join(", ") }
+/// A short name of each variation.
+pub(super) fn labels(sweep: &super::Sweep) -> Vec<String> {
+    let mut all = Vec::new();
+    for (variation, short) in sweep.variations.iter().zip(super::settings::labels(sweep)) {
+        let settings =
+            sweep.vary.iter().zip(&variation.values).map(|(varied, value)| format!("{}={value}", varied.path));
+        let label = settings.map(|setting| short_setting(&setting).to_owned()).collect::<Vec<_>>().join(", ");
+        all.push(if label.chars().count() <= LETTERS { label } else { short });
+    }
+    all
 }
 
 /// The picture of a sweep.
 pub fn of_sweep(wanted: &WantedFigure, results: &SweepResults, summary: &SweepSummary) -> Result<Canvas, InputError> {
-    let group =
-        |number: usize| LaneGroup { label: label(results.sweep, number), outcomes: results.outcomes_of(number) };
-    let groups: Vec<LaneGroup> = (0..results.sweep.variations.len()).map(group).collect();
+    let group = |(number, label)| LaneGroup { label, outcomes: results.outcomes_of(number) };
+    let groups: Vec<LaneGroup> = labels(results.sweep).into_iter().enumerate().map(group).collect();
     let seeds = format!("{}, seeds {} to {}", summary.name, summary.first_seed, summary.last_seed);
     draw(wanted, &seeds, &groups)
 }

@@ -1,6 +1,7 @@
 //! The statistics of a sweep, and `summary.json`. Its `format` is 1; fields are only added, never
 //! removed.
 
+use clustersim_analysis::chance::{Judgement, Samples, Stated, shifts};
 use clustersim_analysis::metrics::{Figure, Source, Unit};
 use clustersim_base::digest::Digester;
 use clustersim_base::{Order, SortedMap, SortedSet, Time};
@@ -10,8 +11,9 @@ use serde::Serialize;
 
 use super::statistics::{Share, ValueDistribution};
 use super::study::{self, Means};
-use super::{Outcome, SweepResults, table};
+use super::{Outcome, Sweep, SweepResults, settings, table};
 use crate::differences::{Differences, ShiftJson, samples};
+use crate::options::{OptionTable, Options};
 
 /// All statistics of a sweep.
 #[derive(Serialize)]
@@ -37,6 +39,8 @@ pub struct SweepSummary {
     pub doubts: Vec<String>,
     /// The digest of `sweep.csv`, which contains the digest of every run.
     pub digest: String,
+    /// The outcomes of each variation, and which is better.
+    pub table: OptionTable,
     /// Each further variation against the first.
     #[serde(skip)]
     pub differences: Vec<Differences>,
@@ -55,6 +59,9 @@ pub struct VariationSummary {
     pub held: Share,
     pub expectations: Vec<ExpectationSummary>,
     pub figures: Vec<Statistics>,
+    /// The seed in which users have lost most, and the command that repeats its run.
+    pub worst_seed: u64,
+    pub worst_command: String,
     /// Only for the scheduler alone.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub study: Option<Means>,
@@ -121,14 +128,25 @@ impl SweepSummary {
             let paths = sweep.vary.iter().map(|vary| vary.path.clone());
             paths.zip(sweep.variations[variation].values.iter().cloned()).collect::<SortedMap<_, _>>()
         };
-        let differences = against_first(results);
+        let all_samples = Vec::from_iter((0..sweep.variations.len()).map(|it| samples(results.outcomes_of(it))));
+        let differences = against_first(sweep, &all_samples);
+        let options = Options {
+            heading: settings::heading(sweep),
+            labels: settings::labels(sweep),
+            samples: all_samples.iter().collect(),
+            are_comparable: &|one, other| settings::have_same_duration(sweep, one, other),
+        };
+        let option_table = OptionTable::ranked(options, &Vec::from_iter(differences.iter().flat_map(|it| &it.shifts)));
         let part = |variation: usize| {
             let outcomes = results.outcomes_of(variation);
+            let worst_seed = sweep.seeds.first + option_table.worst_seed(variation).unwrap_or_default() as u64;
             VariationSummary {
                 values: values(variation),
                 held: held(outcomes),
                 expectations: expectations(outcomes),
                 figures: figures.iter().map(|figure| statistics(figure, outcomes, &results.outcomes)).collect(),
+                worst_seed,
+                worst_command: sweep.command(variation, worst_seed),
                 study: study::means(outcomes),
                 differences: variation.checked_sub(1).map_or_else(Vec::new, |other| differences[other].json()),
             }
@@ -164,23 +182,23 @@ impl SweepSummary {
             failing: results.outcomes.iter().enumerate().filter(|(_, outcome)| !outcome.held()).map(failing).collect(),
             doubts: crate::doubts::distinct(results.outcomes.iter().flat_map(|outcome| &outcome.doubts)),
             digest: digest.digest().to_string(),
+            table: option_table,
             differences,
         }
     }
 
-    /// The positions of the figures that the terminal and the picture show, and whether each
-    /// differs between variations. A detail is shown only if it does, or if it is an availability
-    /// that random faults have lowered.
-    pub fn telling_figures(&self) -> Vec<(usize, bool)> {
-        let differing =
-            SortedSet::from_iter(self.differences.iter().flat_map(Differences::differing).map(|it| &it.name));
+    /// The positions of the figures that the terminal and the picture show. A detail is shown only
+    /// if it differs between variations, or if it is an availability that random faults have
+    /// lowered.
+    pub fn telling_figures(&self) -> Vec<usize> {
+        let shifts = self.differences.iter().flat_map(|differences| &differences.shifts);
+        let moved = SortedSet::from_iter(shifts.filter(|it| it.judgement <= Judgement::SideEffect).map(|it| &it.name));
         let has_drawn_faults = self.variations[0].figures.iter().any(|it| matches!(it.of.source, Source::Drawn(_)));
         let mut telling = Vec::new();
         for (position, figure) in self.variations[0].figures.iter().enumerate() {
-            let differs = differing.contains(&figure.figure);
             let is_lowered = has_drawn_faults && figure.of.metric.unit() == Unit::Uptime && figure.min < Some(100.0);
-            if differs || is_lowered || !figure.of.metric.is_detail() {
-                telling.push((position, differs));
+            if moved.contains(&figure.figure) || is_lowered || !figure.of.metric.is_detail() {
+                telling.push(position);
             }
         }
         telling
@@ -194,18 +212,18 @@ impl SweepSummary {
     }
 }
 
-fn against_first(results: &SweepResults) -> Vec<Differences> {
-    let others = 1..results.sweep.variations.len();
-    if others.is_empty() {
-        return Vec::new();
+fn against_first(sweep: &Sweep, all: &[Samples]) -> Vec<Differences> {
+    let labels = super::slide::labels(sweep);
+    let mut found = Vec::new();
+    for other in 1..all.len() {
+        let stated = if settings::have_same_duration(sweep, 0, other) { Stated::Nothing } else { Stated::Excluded };
+        found.push(Differences {
+            labels: [labels[0].clone(), labels[other].clone()],
+            seeds: all[0].seeds,
+            shifts: shifts(&all[0], &all[other], all.len() - 1, &|_| stated),
+        });
     }
-    let first = samples(results.outcomes_of(0));
-    let mut all = Vec::new();
-    for other in others.clone() {
-        let labels = [0, other].map(|variation| super::slide::label(results.sweep, variation));
-        all.push(Differences::new(labels, [&first, &samples(results.outcomes_of(other))], others.len()));
-    }
-    all
+    found
 }
 
 fn harmful_steps(figures: &[Figure], outcomes: &[Outcome]) -> SortedMap<String, String> {

@@ -58,6 +58,7 @@ pub(crate) fn interruption(plan: &Plan, zones: Vec<Name>, choose: Option<Choice>
         lookup: None,
         area: Area::default(),
         drawn: None,
+        entry: None,
     };
     Some((Loss { domain: Domain::Node, name: String::new(), at: None }, fault))
 }

@@ -300,5 +300,5 @@ pub(crate) fn power_loss(common: &Experiment, loss: &Loss) -> FaultPlan {
         racks: named(Domain::Rack),
         ..Default::default()
     };
-    FaultPlan { at: Time::NEVER, until: None, description, fault, lookup: None, area, drawn: None }
+    FaultPlan { at: Time::NEVER, until: None, description, fault, lookup: None, area, drawn: None, entry: None }
 }

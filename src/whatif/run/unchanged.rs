@@ -180,8 +180,17 @@ fn rests_on_dead_node(run: &ObservedRun, key: &Key, pod: &Pod) -> bool {
 
 /// Whether a behaviour only says how containers start and stop, and what they always use.
 fn is_constant(behaviour: &Behaviour) -> bool {
-    let Behaviour { ready_after, ready_between, alive_after, stops_after, stop_code, usage, containers, .. } =
-        behaviour.clone();
+    let Behaviour {
+        ready_after,
+        ready_between,
+        alive_after,
+        stops_after,
+        closes_after,
+        stop_code,
+        usage,
+        containers,
+        ..
+    } = behaviour.clone();
     let Usage { cpu, memory, storage, inodes, pids } = &usage;
     [cpu, memory, storage, inodes, pids].iter().all(|level| matches!(level, None | Some(Level::Constant(_))))
         && containers.values().all(is_constant)
@@ -191,6 +200,7 @@ fn is_constant(behaviour: &Behaviour) -> bool {
                 ready_between,
                 alive_after,
                 stops_after,
+                closes_after,
                 stop_code,
                 usage,
                 containers,

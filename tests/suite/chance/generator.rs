@@ -92,7 +92,11 @@ pub fn edit_harmlessly(dice: &mut Dice, scenario: &mut Value) -> &'static str {
         object("v1", dice.pick(&["ConfigMap", "Secret", "ServiceAccount", "Namespace"]), "unused", Value::Null);
     let objects = list(scenario, "workload");
     let position = dice.between(1, objects.len() as u64 - 1) as usize;
-    match dice.between(0, 5) {
+    match dice.between(0, 6) {
+        6 => {
+            scenario["duration"] = dice.pick(&["5m", "8m"]).into();
+            "a longer run"
+        }
         0 => {
             objects.insert(position - 1, unused);
             "an unused object"
@@ -158,4 +162,41 @@ pub fn worsen(dice: &mut Dice, scenario: &mut Value) -> &'static str {
             "a longer Job"
         }
     }
+}
+
+/// Returns the name of an edit whose design makes it no worse, and changes the scenario so that it
+/// has room for that edit.
+pub fn improvement(dice: &mut Dice, scenario: &mut Value) -> (&'static str, Value) {
+    // These edits move pods. If a fault or a drain named its node, the luck of a place would decide.
+    scenario["faults"] =
+        json!([{ "at": "130s", "for": dice.pick(&["60s", "100s"]), "powerLoss": { "randomNodes": 1 } }]);
+    *list(scenario, "steps").last_mut().unwrap() = json!({ "at": "70s", "restart": { "workload": "web" } });
+    let mut better = scenario.clone();
+    let [old_pod, new_pod] =
+        [&mut *scenario, &mut better].map(|it| &mut it["workload"][0]["manifest"]["spec"]["template"]["spec"]);
+    let selector = json!({ "matchLabels": { "app": "web" } });
+    let name = match dice.between(0, 3) {
+        0 => {
+            let term = json!({ "labelSelector": selector, "topologyKey": "kubernetes.io/hostname" });
+            old_pod["affinity"] =
+                json!({ "podAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": [term] } });
+            new_pod["topologySpreadConstraints"] = json!([{
+                "maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": selector,
+            }]);
+            "spreading"
+        }
+        1 => {
+            old_pod["containers"][0].as_object_mut().unwrap().remove("lifecycle");
+            "a preStop"
+        }
+        2 => {
+            new_pod["containers"][0]["resources"]["requests"] = json!({ "cpu": "100m", "memory": "128Mi" });
+            "smaller requests"
+        }
+        _ => {
+            better["cluster"]["timings"] = json!({ "controllerManager": { "nodeMonitorGracePeriod": "25s" } });
+            "a quicker detection"
+        }
+    };
+    (name, better)
 }

@@ -1,6 +1,7 @@
 //! `sim regress`, `sim sweep --vary` and `sim compare --seeds` tell a change from chance.
 
 mod generator;
+mod options;
 mod rates;
 
 use std::fs;
@@ -121,7 +122,7 @@ fn a_missing_workload_fails_even_without_requests_and_clients() {
     case.write("app.yaml", &format!("{app}---\n{}", app.replace(": api", ": cache")));
     case.expect(0, &["--bless", "--seeds", "1..6"]);
     case.write("app.yaml", &app);
-    assert!(case.expect(1, &["--allow-better"]).contains("all.ready_workloads"));
+    assert!(case.expect(1, &["--allow-better"]).contains("gone: default/cache"));
 }
 
 #[test]
@@ -132,8 +133,8 @@ fn an_outage_in_a_third_of_the_seeds_fails_with_a_seed_that_shows_it() {
     case.write("loss.yaml", scenario);
     assert!(case.expect(0, &["--bless"]).contains("recorded (60 seeds)"));
     let fault = r#"faults=[{"at":"1m","for":"20s","powerLoss":{"nodes":["worker-2"]}}]"#;
-    let text = case.expect(1, &["--set", fault]);
-    assert!(text.contains("seconds_without_pods") && text.contains("worse (seeds above 0)"), "{text}");
+    let text = case.expect(1, &["--set", fault, "--verbose"]);
+    assert!(text.contains("workload_longest_incident") && text.contains("worse (seeds above 0)"), "{text}");
     let seed = text.split_once("see it: sim run loss.yaml --seed ").unwrap().1.split(' ').next().unwrap();
     let run = json(case.folder.path(), &["run", "loss.yaml", "--seed", seed, "--set", fault, "--no-output"]);
     assert_eq!(run["answer"]["verdict"], "harm");
@@ -144,7 +145,7 @@ fn an_unchanged_scenario_needs_one_run_unless_a_file_that_it_reads_has_changed()
     let case = Case::blessed("trace.yaml");
     assert!(case.expect(0, &[]).contains("seed 1: unchanged"));
     case.write("nodes.csv", &case.read("nodes.csv").replace("n1,4,", "n1,1,"));
-    assert!(case.expect(1, &[]).contains("all.wait_mean_seconds"));
+    assert!(case.expect(1, &["--verbose"]).contains("all.wait_mean_seconds"));
 }
 
 #[test]
@@ -217,8 +218,8 @@ fn a_sweep_a_comparison_and_a_baseline_find_the_same_differences() {
     assert!(worse.contains(&"all.makespan_seconds") && compared["equal"] == false, "{compared}");
     assert_eq!(figures_that_are("worse", &case.with("trace.nodeShare=50%")["differences"]), worse);
     for file in ["sweep/differences.csv", "sweep/differences.svg", "compare/compare.csv", "compare/compare.svg"] {
-        assert!(case.read(file).contains("all.makespan_seconds"), "{file}");
+        assert!(case.read(file).contains("makespan"), "{file}");
     }
     let few = sim(folder, &["sweep", "trace.yaml", "--seeds=1..3", "--vary=trace.nodeShare=100%,50%", "--no-plots"]);
-    assert!(printed(&few).contains("no difference can be told from chance with fewer than 5 seeds"), "{few:?}");
+    assert!(printed(&few).contains("No difference can be told from chance with fewer than 5 seeds"), "{few:?}");
 }

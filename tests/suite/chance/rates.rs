@@ -7,7 +7,7 @@ use std::path::Path;
 use clustersim_analysis::metrics::{Better, Metric};
 use serde_json::Value;
 
-use super::generator::{edit_harmlessly, scenario, worsen};
+use super::generator::{edit_harmlessly, improvement, scenario, worsen};
 use super::{figures_that_are, json};
 use crate::convergence::generator::Dice;
 use crate::program::sim;
@@ -19,7 +19,7 @@ struct Trial {
     miss: Option<String>,
 }
 
-/// The mean and the standard deviation of each figure, in seeds that the baseline does not have.
+/// The mean and the standard deviation of each outcome, in seeds that the baseline does not have.
 fn truth(folder: &Path) -> BTreeMap<String, (f64, f64)> {
     sim(folder, &["sweep", "edited.json", "--seeds", "2000000..2000040", "--no-plots", "--out", "sweep"]);
     let rows = crate::tables::read(&folder.join("sweep"), "sweep.csv");
@@ -28,7 +28,7 @@ fn truth(folder: &Path) -> BTreeMap<String, (f64, f64)> {
         let Some(metric) = Metric::of_figure(name) else { continue };
         let if_absent = metric.if_absent().value().map(|_| 0.0);
         let values = Vec::from_iter(rows.iter().filter_map(|row| row[name].parse::<f64>().ok().or(if_absent)));
-        if metric.row().better == Better::Less && 2 * values.len() > rows.len() {
+        if metric.outcome().is_some() && metric.row().better == Better::Less && 2 * values.len() > rows.len() {
             let mean = values.iter().sum::<f64>() / values.len() as f64;
             let variance =
                 values.iter().map(|value| (value - mean) * (value - mean)).sum::<f64>() / (values.len() - 1) as f64;
@@ -67,7 +67,7 @@ fn try_edits(seed: u64) -> Trial {
         old.is_some_and(|(old, old_spread)| *mean >= 1.5 * old && *mean - old > spread.max(old_spread))
     });
     let is_regression = !regressions.is_empty();
-    let named = figures_that_are("worse", &result["differences"]);
+    let named = ["worse", "tradeOff"].map(|word| figures_that_are(word, &result["differences"])).concat();
     regressions.retain(|name, _| result["result"] != "differs" || !named.contains(&name.as_str()));
     let miss = (!regressions.is_empty())
         .then(|| format!("seed {seed}, {edit}: {}, without {regressions:?}", result["result"]));
@@ -82,6 +82,37 @@ fn assert_rates(seeds: u64) {
     println!("{} of {} harmless edits fail\n{}", false_alarms.len(), trials.len(), false_alarms.join("\n"));
     println!("{} of {regressions} regressions are not named in full\n{}", misses.len(), misses.join("\n"));
     assert!(regressions > 0 && 50 * false_alarms.len() <= trials.len() && 50 * misses.len() <= regressions);
+}
+
+/// Describes an improvement that is called worse.
+fn try_improvement(seed: u64) -> Option<String> {
+    let mut dice = Dice::new(seed, "improvements");
+    let folder = tempfile::tempdir().unwrap();
+    let mut original = scenario(&mut dice);
+    let (edit, better) = improvement(&mut dice, &mut original);
+    fs::write(folder.path().join("old.json"), original.to_string()).unwrap();
+    fs::write(folder.path().join("new.json"), better.to_string()).unwrap();
+    let result = json(folder.path(), &["compare", "old.json", "new.json", "--seeds", "0..30", "--no-output"]);
+    let told = format!("seed {seed}, {edit}: {}", result["table"]["conclusion"]);
+    println!("{told}");
+    let is_worse = result["table"]["options"][1]["unbeaten"] != true;
+    is_worse.then_some(told)
+}
+
+fn assert_directions(seeds: u64) {
+    let opposite = Vec::from_iter(for_seeds(seeds, try_improvement).into_iter().flatten());
+    assert!(opposite.is_empty(), "{}", opposite.join("\n"));
+}
+
+#[test]
+fn an_improvement_is_not_called_worse() {
+    assert_directions(effort(2, 8));
+}
+
+#[test]
+#[ignore = "answers: simulates 6,000 runs"]
+fn none_of_a_hundred_improvements_is_called_worse() {
+    assert_directions(100);
 }
 
 #[test]

@@ -180,6 +180,7 @@ pub fn every_value() -> Record {
         at: at(3),
         until,
         drawn: drawn.map(name),
+        entry: None,
     };
     let roles = [Role::Down, Role::Follower, Role::Candidate, Role::Leader];
     let etcd = roles.map(|role| EtcdSample {

@@ -69,6 +69,15 @@ impl Fact {
         matches!(self.detail.as_deref(), Some(Detail::InitCompleted))
     }
 
+    /// For a container that was killed while it was stopping: the time that it needs for that.
+    pub fn needed_to_stop(&self) -> Option<Duration> {
+        if let Some(Detail::StillStopping { needs }) = self.detail.as_deref() { Some(*needs) } else { None }
+    }
+
+    pub fn ramp(&self) -> Option<super::reasons::Ramp> {
+        if let Some(Detail::Ramp(ramp)) = self.detail.as_deref() { Some(*ramp) } else { None }
+    }
+
     pub fn pull_error(&self) -> Option<PullError> {
         if let Some(Detail::Pull(error)) = self.detail.as_deref() { Some(*error) } else { None }
     }

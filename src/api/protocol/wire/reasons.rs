@@ -25,7 +25,7 @@
 
 use std::fmt;
 
-use clustersim_base::Name;
+use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::{Change, Key};
 use serde::{Deserialize, Serialize};
 
@@ -58,6 +58,23 @@ pub enum Detail {
     EndedByProgram,
     /// For the exit of an init container that has done its work. Records up to 0.5.0 lack it.
     InitCompleted,
+    /// For the exit of a container that was killed at the end of its grace period: the time that
+    /// its behaviour needs to stop.
+    StillStopping {
+        needs: Duration,
+    },
+    /// For a change of the load that is a part of a ramp.
+    Ramp(Ramp),
+}
+
+/// A rise or fall of the load between two points of a curve. Rates are in thousandths of a request
+/// per second.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Ramp {
+    pub from: Time,
+    pub until: Time,
+    pub before_milli: u64,
+    pub rate_milli: u64,
 }
 
 /// The state that made requests fail. Only the simulated host knows it. `pod` is a UID, and empty

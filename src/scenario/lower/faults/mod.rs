@@ -80,7 +80,16 @@ impl Draft {
     pub fn plan(self, written: &file::Fault, at: Time, until: Option<Time>) -> FaultPlan {
         let description = written.description.as_deref().map_or_else(|| Name::from(self.description()), Name::new);
         let until = until.filter(|_| self.fault.ends() == Ends::WhenUndone);
-        FaultPlan { at, until, description, fault: self.fault, lookup: self.lookup, area: self.area, drawn: None }
+        FaultPlan {
+            at,
+            until,
+            description,
+            fault: self.fault,
+            lookup: self.lookup,
+            area: self.area,
+            drawn: None,
+            entry: None,
+        }
     }
 }
 
@@ -116,10 +125,11 @@ impl Lowering<'_> {
                 continue;
             }
             let path = format!("faults[{index}]");
-            faults.extend(match &fault.every {
+            let own = match &fault.every {
                 None => self.fault(fault, &path),
                 Some(every) => self.random_faults(fault, every, &path),
-            });
+            };
+            faults.extend(own.into_iter().map(|plan| FaultPlan { entry: Some(index as u32), ..plan }));
         }
         (faults, first)
     }

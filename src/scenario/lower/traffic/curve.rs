@@ -1,6 +1,7 @@
 //! Turns the points of a load curve into steps of constant rates, in thousandths per second.
 
 use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::reasons::Ramp;
 
 use crate::file::RatePoint;
 use crate::units::Span;
@@ -38,12 +39,7 @@ fn add(steps: &mut Vec<(Time, u64)>, at: Time, rate: u64) {
 /// if they are too many. `points` is not empty, and fits into the period.
 pub fn repeated(points: &[RatePoint], period: Duration, start: Time, length: Duration) -> Option<Vec<(Time, u64)>> {
     // One round, from its first point to that of the next.
-    let mut closed = points.to_vec();
-    let next = RatePoint { at: Span(points[0].at.0 + period), rate: points[0].rate };
-    if next.at.0 > points[points.len() - 1].at.0 {
-        closed.push(next);
-    }
-    let mut round = once(&closed, Time::ZERO);
+    let mut round = once(&closed(points, period), Time::ZERO);
     round[0].0 = Time::ZERO + points[0].at.0;
     let rounds = length.nanos() / period.nanos() + 2;
     if rounds.saturating_mul(round.len() as u64) > MOST_STEPS as u64 {
@@ -58,6 +54,35 @@ pub fn repeated(points: &[RatePoint], period: Duration, start: Time, length: Dur
         }
     }
     Some(steps)
+}
+
+/// The points of a curve that repeats, and the first point of its next round.
+fn closed(points: &[RatePoint], period: Duration) -> Vec<RatePoint> {
+    let mut closed = points.to_vec();
+    let next = RatePoint { at: Span(points[0].at.0 + period), rate: points[0].rate };
+    if next.at.0 > points[points.len() - 1].at.0 {
+        closed.push(next);
+    }
+    closed
+}
+
+/// The rises and falls between the points of a valid curve, in a run of this `length`.
+pub fn ramps(points: &[RatePoint], period: Option<Duration>, start: Time, length: Duration) -> Vec<Ramp> {
+    let points = period.map_or_else(|| points.to_vec(), |period| closed(points, period));
+    let rounds = period.map_or(1, |period| length.nanos() / period.nanos() + 1);
+    let mut all = Vec::new();
+    for round in 0..rounds {
+        let begin = start + period.unwrap_or_default() * round;
+        for pair in points.windows(2).filter(|pair| pair[0].rate.0 != pair[1].rate.0) {
+            all.push(Ramp {
+                from: begin + pair[0].at.0,
+                until: begin + pair[1].at.0,
+                before_milli: pair[0].rate.0,
+                rate_milli: pair[1].rate.0,
+            });
+        }
+    }
+    all
 }
 
 #[cfg(test)]

@@ -62,8 +62,15 @@ impl Lowering<'_> {
             };
             let retries = traffic.retries.as_ref().map(|retries| self.retries(retries, &at(&path, "retries")));
             let curve = self.curve_of(traffic, &path);
+            let ramps = match &traffic.curve {
+                Some(points) if !curve.is_empty() => {
+                    curve::ramps(points, traffic.repeat.map(|span| span.0), self.start, self.duration)
+                }
+                Some(_) | None => Vec::new(),
+            };
             lowered.push(plan::Traffic {
                 curve,
+                ramps,
                 timeout,
                 end,
                 users,

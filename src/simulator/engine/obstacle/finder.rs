@@ -104,8 +104,8 @@ impl<'r> Finder<'r> {
         })
     }
 
-    /// The zones or nodes of a volume that keeps the pod from running anywhere else, if none of them
-    /// is usable.
+    /// The zones or nodes of a volume that keeps the pod from running anywhere else, if none of
+    /// them is usable.
     pub fn volume_out_of_reach(&self, pod: &Pod) -> Option<Name> {
         pod.claims().next()?;
         self.storage.get_or_init(|| Storage::new(self.observer)).place_out_of_reach(pod)

@@ -670,6 +670,8 @@ pub struct FaultPlan {
     /// The description of the scenario entry, if the fault's time or machines were drawn at random.
     /// All faults drawn for the same entry have the same description.
     pub drawn: Option<Name>,
+    /// Its position in the `faults` of the scenario, if it is from there.
+    pub entry: Option<u32>,
 }
 
 /// A way to find machines that are known only when a fault begins.
@@ -752,6 +754,7 @@ impl FaultPlan {
             at: began,
             until: self.ends(),
             drawn: self.drawn.clone(),
+            entry: self.entry,
             delay: None,
         }
     }

@@ -207,10 +207,12 @@ impl Expectations {
                 When::Always { .. } | When::Never { .. } => due.then_some(true),
                 When::Eventually => due.then_some(false),
             };
+            let is_sum = matches!(tracker.expectation.predicate, Predicate::FailedRequestsPerMille { .. });
+            let when = if is_sum { "by" } else { "at" };
             self.trackers[number].is_of_boot =
                 holds && matches!(tracker.expectation.when, When::Eventually) && !self.boot.is_over();
             self.trackers[number].verdict =
-                held.map(|held| (held, format!("{seen} at {:.3} s", at.since(self.start).as_secs_f64())));
+                held.map(|held| (held, format!("{seen} {when} {:.3} s", at.since(self.start).as_secs_f64())));
         }
     }
 

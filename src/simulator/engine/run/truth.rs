@@ -5,7 +5,7 @@ use clustersim_base::{Cause, Name, Order, SortedMap, Time};
 use clustersim_controllers::autoscaler::metrics::NamedSource;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
-use clustersim_protocol::wire::reasons::Detail;
+use clustersim_protocol::wire::reasons::{Detail, Ramp};
 use clustersim_protocol::wire::usage::Level;
 use clustersim_protocol::wire::{Address, MachineId};
 
@@ -30,6 +30,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 match stored.and_then(|stored| self.host.ended_by(from, &stored.object.meta().uid)) {
                     Some(EndedBy::Machine) => out_of_memory.iter_mut().for_each(|limit| *limit = Name::default()),
                     Some(EndedBy::Program) => _ = fact.detail.get_or_insert_with(|| Box::new(Detail::EndedByProgram)),
+                    Some(EndedBy::GracePeriod { needs }) => {
+                        fact.detail = Some(Box::new(Detail::StillStopping { needs }))
+                    }
                     None => {}
                 }
             }
@@ -65,7 +68,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 }
                 if rate_milli != before_milli && at > plan.start && (is_followed || (first < at && at < last)) {
                     let what = What::LoadChanged { before_milli, rate_milli };
-                    self.loads.push((at, Fact::new(Subject::Object(service.clone()), what)));
+                    let mut fact = Fact::new(Subject::Object(service.clone()), what);
+                    fact.detail = ramp_at(&sources, at).map(|ramp| Box::new(Detail::Ramp(ramp)));
+                    self.loads.push((at, fact));
                 }
                 before_milli = rate_milli;
             }
@@ -90,9 +95,24 @@ impl<A: Actors, H: Host> Engine<A, H> {
 
     pub(super) fn record_loads(&mut self) {
         while let Some((_, fact)) = self.loads.pop_if(|(at, _)| *at <= self.now) {
-            self.record_fact(Cause::NONE, fact.subject, fact.what);
+            let id = self.out.next_fact_id();
+            self.recorder.record(self.now, id, Cause::NONE, fact);
         }
     }
+}
+
+/// The ramp to which a change of the load belongs, with the rates of all sources together.
+fn ramp_at(sources: &[&Traffic], at: Time) -> Option<Ramp> {
+    if sources.iter().any(|source| source.start == at || source.end == at) {
+        return None;
+    }
+    let of_source = |source: &&Traffic| {
+        let ramp = *source.ramps[..source.ramps.partition_point(|ramp| ramp.from <= at)].last()?;
+        (at <= ramp.until && (source.start..source.end).contains(&at)).then_some(ramp)
+    };
+    let ramp = sources.iter().find_map(of_source)?;
+    let steady: u64 = sources.iter().filter(|it| of_source(it).is_none()).map(|it| it.rate_at(at)).sum();
+    Some(Ramp { before_milli: ramp.before_milli + steady, rate_milli: ramp.rate_milli + steady, ..ramp })
 }
 
 /// Whether the plan has an autoscaler, and a metric that depends on requests.

@@ -1,10 +1,11 @@
 //! What only the container runtime's model knows about the end of a container.
 
+use clustersim_base::Duration;
 use clustersim_objects::Uid;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::container::PodIdentity;
 
-use super::ContainerEngine;
+use super::{ContainerEngine, KILLED};
 
 /// Why a container has ended, beyond its exit code.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -13,6 +14,8 @@ pub enum EndedBy {
     Machine,
     /// Its image is defective or has a behaviour of its own, or its command ends.
     Program,
+    /// Its grace period has ended before the time that its behaviour needs to stop.
+    GracePeriod { needs: Duration },
 }
 
 impl ContainerEngine {
@@ -22,6 +25,12 @@ impl ContainerEngine {
         let (exit, container) = ended.max_by_key(|(exit, _)| exit.at)?;
         if exit.oom_killed && container.is_victim {
             return Some(EndedBy::Machine);
+        }
+        if let Some(process) = container.process.as_ref().filter(|process| process.is_stop_described)
+            && process.kill.as_ref().is_some_and(|kill| kill.due <= exit.at)
+            && exit.code == KILLED
+        {
+            return Some(EndedBy::GracePeriod { needs: process.stops_after });
         }
         let command_ends = !container.is_signalled()
             && container

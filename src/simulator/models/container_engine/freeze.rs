@@ -31,6 +31,9 @@ impl ContainerEngine {
             if let Some((at, ..)) = &mut process.end {
                 *at += frozen_for;
             }
+            if let Some(at) = process.stopping.as_mut().and_then(|it| it.closes_at.as_mut()).filter(|at| **at > since) {
+                *at += frozen_for;
+            }
             if let Some(kill) = &mut process.kill {
                 **kill = Kill { due: kill.due + frozen_for, itself: (kill.itself.0 + frozen_for, kill.itself.1) };
             }

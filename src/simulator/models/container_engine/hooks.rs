@@ -15,6 +15,8 @@ pub(super) struct Stopping {
     /// The age of its script from which a hook or a trap makes the readiness probe fail.
     pub unready_from: Option<Duration>,
     pub is_signalled: bool,
+    /// From this time on, it refuses new connections.
+    pub closes_at: Option<Time>,
     /// Its termination message after the signal.
     pub message: Name,
 }

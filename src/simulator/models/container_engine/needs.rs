@@ -102,10 +102,15 @@ impl ContainerEngine {
         ready.filter(|at| *at > now).min().unwrap_or(Time::NEVER)
     }
 
-    /// The first end of a pod's containers that is already planned.
+    /// The first time that is already planned for a pod's containers to end or to close their port.
     pub fn next_end(&self, pod: PodIp) -> Time {
         let containers = self.by_ip.get(&pod).into_iter().flat_map(|uid| self.of(uid));
-        let ends = containers.filter(|(_, it)| it.runs()).filter_map(|(_, it)| Some(it.process.as_ref()?.end?.0));
-        ends.min().unwrap_or(Time::NEVER)
+        let mut first = Time::NEVER;
+        for process in containers.filter(|(_, it)| it.runs()).filter_map(|(_, it)| it.process.as_ref()) {
+            let ends = process.end.map_or(Time::NEVER, |(at, ..)| at);
+            let closes = process.stopping.as_ref().and_then(|stopping| stopping.closes_at);
+            first = first.min(ends).min(closes.unwrap_or(Time::NEVER));
+        }
+        first
     }
 }

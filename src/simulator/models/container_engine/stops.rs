@@ -1,9 +1,11 @@
 //! SIGTERM, SIGKILL, and the planned end of a process.
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Cause, Duration, Name, Time};
+use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::container::ContainerId;
 
 use super::{ContainerEngine, KILLED, Kill, Pending, Requester};
+use crate::models::workload::Workloads;
 
 impl ContainerEngine {
     pub(super) fn stop(&mut self, now: Time, requester: Requester, id: ContainerId, grace: Duration) {
@@ -14,6 +16,9 @@ impl ContainerEngine {
         };
         container.cause = requester.cause;
         let process = container.process.as_mut().expect("the container is running");
+        if let Some(after) = process.closes_after {
+            process.stopping.get_or_insert_default().closes_at.get_or_insert(now + after);
+        }
         if process.stops_after < grace {
             let at = now + process.stops_after;
             let code = process.stop_code;
@@ -27,6 +32,18 @@ impl ContainerEngine {
             .map_or_else(|| planned.map_or(by_request, |planned| planned.min(by_request)), |kill| kill.itself);
         process.kill = Some(Box::new(Kill { due: now + grace, itself }));
         self.end_at(&id, now + grace, KILLED);
+    }
+
+    /// Whether a pod accepts new connections.
+    pub fn listens(&self, ip: PodIp, now: Time, workloads: &Workloads) -> bool {
+        self.serving(ip, now, workloads).is_some_and(|answering| self.closed_by(ip, answering.container, now).is_none())
+    }
+
+    /// The request to stop after which a running container has closed its port, if it has.
+    pub fn closed_by(&self, ip: PodIp, container: &Name, now: Time) -> Option<Cause> {
+        let (_, found) = self.of(self.by_ip.get(&ip)?).find(|(_, it)| it.runs() && it.name == *container)?;
+        let closes_at = found.process.as_ref()?.stopping.as_ref()?.closes_at?;
+        (closes_at <= now).then_some(found.cause)
     }
 
     /// Lets a plain command decide what its first SIGTERM does, unless a behaviour says that.

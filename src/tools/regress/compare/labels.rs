@@ -81,7 +81,7 @@ fn key(name: &str, is_first: bool) -> String {
 
 fn words(value: Option<&Value>) -> String {
     match value {
-        None => "none".to_owned(),
+        None => "default".to_owned(),
         Some(Value::String(text)) => shorten(text, 24),
         Some(Value::Array(items)) if items.is_empty() => "[]".to_owned(),
         Some(Value::Array(items)) => format!("{} entries", items.len()),

@@ -7,7 +7,9 @@ mod rows;
 
 use std::path::Path;
 
-use clustersim_analysis::metrics::Metric;
+use clustersim_analysis::Analysis;
+use clustersim_analysis::chance::Samples;
+use clustersim_analysis::metrics::{Metric, Readings};
 use clustersim_base::Order;
 use clustersim_base::text::printable;
 use clustersim_canvas::Canvas;
@@ -25,6 +27,7 @@ use super::figures::shown;
 use super::text;
 use crate::doubts;
 use crate::layout::{columns, indented};
+use crate::options::OptionTable;
 use crate::sweep;
 use crate::sweep::slide::{self, LaneGroup, WantedFigure};
 
@@ -106,8 +109,15 @@ impl<'r> RunComparison<'r> {
         };
         let [a, b] = &self.labels;
         let mut text = described("A", a, self.a) + &described("B", b, self.b) + &doubts::lines(&self.doubts) + "\n";
+        let samples = [self.a, self.b].map(|run| Samples::new(&[Readings::new(&Analysis::new(&run.record))]));
+        let outcomes = OptionTable::of_pair(["A", "B"], samples.each_ref(), &[]).grid(false);
+        if !outcomes.is_empty() {
+            text += &(indented(&outcomes, 2) + "\n");
+        }
         let mut table = vec![["figure", "A", "B", "B - A", ""].map(str::to_owned)];
         let mut shown = Vec::from_iter(self.rows.iter().filter(|row| !rows::is_empty(row)));
+        // The table of outcomes has the real length of an outage, not that which was noticed.
+        shown.retain(|row| row.metric != Metric::Down);
         shown.order_by_key(|row| !row.differs());
         for row in shown {
             let [a, b, change] = row.cells();

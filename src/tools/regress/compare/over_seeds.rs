@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use clustersim_analysis::chance::{Stated, shifts};
 use clustersim_base::Duration;
 use clustersim_base::text::printable;
 use clustersim_base::words::span;
@@ -14,7 +15,8 @@ use serde_json::{Value, json};
 
 use crate::differences::{self, Differences, samples};
 use crate::doubts;
-use crate::regress::start_order;
+use crate::options::{self, OptionTable, Options};
+use crate::regress::{length, start_order};
 use crate::sweep::plan::{Seeds, run_command};
 use crate::sweep::slide::{self, LaneGroup, WantedFigure};
 use crate::sweep::{self, Outcome};
@@ -25,7 +27,9 @@ pub struct SeedComparison {
     differences: Differences,
     /// The second scenario has run with its workloads in the order of the first.
     is_reordered: bool,
-    durations: [Duration; 2],
+    table: OptionTable,
+    /// The durations in the scenarios, if the shorter one has run as long as the other.
+    durations: Option<[Duration; 2]>,
 }
 
 /// The order of the first scenario's workloads, if only chance makes the second have another.
@@ -54,14 +58,26 @@ impl SeedComparison {
             threads.install(|| sweep::with_seeds(source, sets, &all_seeds, &restore, watch))
         };
         let plans = [clustersim_scenario::load(a, &sets[0])?.plan, clustersim_scenario::load(b, &sets[1])?.plan];
-        let durations = plans.each_ref().map(|plan| plan.duration);
+        let durations = length::of(&plans[0]).zip(length::of(&plans[1])).filter(|(first, second)| first != second);
+        let durations = durations.map(<[Duration; 2]>::from);
+        let longest = durations.map(|[first, second]| length::setting(first.max(second)));
+        let sets = sets.each_ref().map(|own| Vec::from_iter(own.iter().cloned().chain(longest.clone())));
         let order = order_to_restore(plans);
         let outcomes = [simulate(a, &sets[0], &[])?, simulate(b, &sets[1], order.as_deref().unwrap_or_default())?];
-        let differences = Differences::new(labels, [&samples(&outcomes[0]), &samples(&outcomes[1])], 1);
-        Ok(SeedComparison { seeds, outcomes, differences, is_reordered: order.is_some(), durations })
+        let [was, is] = outcomes.each_ref().map(|outcomes| samples(outcomes));
+        let shifts = shifts(&was, &is, 1, &|_| Stated::Nothing);
+        let options = Options {
+            heading: String::new(),
+            labels: labels.to_vec(),
+            samples: vec![&was, &is],
+            are_comparable: &|_, _| true,
+        };
+        let table = OptionTable::ranked(options, &Vec::from_iter(&shifts));
+        let differences = Differences { labels, seeds: is.seeds, shifts };
+        Ok(SeedComparison { seeds, outcomes, differences, is_reordered: order.is_some(), table, durations })
     }
 
-    /// Whether all runs have ended, and no metric differs.
+    /// Whether all runs have ended, and no outcome differs.
     pub fn equal(&self) -> bool {
         self.differences.differing().next().is_none() && self.violations().is_empty()
     }
@@ -81,15 +97,20 @@ impl SeedComparison {
         doubts::distinct(self.outcomes.iter().flatten().flat_map(|outcome| &outcome.doubts))
     }
 
-    pub fn text(&self) -> String {
-        let mut text = differences::text::section(&self.differences) + &doubts::lines(&self.doubts());
+    pub fn text(&self, is_verbose: bool) -> String {
+        let mut text = self.table.text(is_verbose);
+        if is_verbose {
+            text += &format!("\n{}", differences::text::section(&self.differences));
+        } else {
+            text += &differences::text::explanation(std::slice::from_ref(&self.differences));
+        }
+        text += &doubts::lines(&self.doubts());
         if self.is_reordered {
             text += "compared in the first order of workloads: in the second, pods start on other nodes\n";
         }
-        if self.durations[0] != self.durations[1] {
-            let [first, second] = self.durations.map(span);
-            text +=
-                &format!("the runs last {first} and {second}, so their sums and averages may differ for that reason\n");
+        if let Some([first, second]) = self.durations {
+            let [both, shorter] = [first.max(second), first.min(second)].map(span);
+            text += &format!("both have run for {both}, although one scenario lasts {shorter}\n");
         }
         for violation in self.violations() {
             text += &format!("✗ this run ended early, so its figures are wrong: {}\n", printable(&violation));
@@ -104,6 +125,7 @@ impl SeedComparison {
             "labels": self.differences.labels,
             "first_seed": self.seeds.first,
             "last_seed": self.seeds.last(),
+            "table": self.table,
             "differences": self.differences.json(),
             "violations": self.violations(),
             "doubts": self.doubts(),
@@ -120,7 +142,8 @@ impl SeedComparison {
     /// Writes `compare.csv` and `compare.png`.
     pub fn write(&self, dir: &Path, plots: bool) -> Result<(), ReportError> {
         let all = std::slice::from_ref(&self.differences);
-        let draw = || differences::picture::draw(&self.differences.labels[1], all);
+        let about = format!("seeds {} to {}", self.seeds.first, self.seeds.last());
+        let draw = || options::picture::draw(&self.table, &about, None);
         super::write(dir, &|| differences::csv(all), plots.then_some(&draw))
     }
 }

@@ -80,7 +80,8 @@ impl SimHost {
                 return SimHost::push_host(queue, way.end, HostEvent::Served(conn, HttpResponse::Ok), cause);
             }
             // The connection is older than the trouble of its pod.
-            let (cause, pod) = (self.stopped_serving_by(machine, ip), self.pod_at(machine, Address::Pod(ip)));
+            let (cause, pod) =
+                (self.stopped_serving_by(way.start, machine, ip), self.pod_at(machine, Address::Pod(ip)));
             self.setbacks.note(client, cause, Setback::NotListening { pod });
             return SimHost::push_host(queue, way.end, HostEvent::Served(conn, HttpResponse::Unavailable), cause);
         };
@@ -349,7 +350,11 @@ fn growth(sizes: &[(Time, u64)], sources: &[&Traffic], end: Time) -> Option<Grow
     changes.extend(sources.iter().flat_map(|source| source.rates()).flat_map(|(from, until, _)| [from, until]));
     changes.order();
     let (mut lowest, mut most) = (u64::MAX, None);
-    for at in changes.into_iter().filter(|at| *at < end) {
+    changes.retain(|at| *at < end);
+    // The load that has lasted longest so far is no growth, even after the surge pods of a rollout.
+    let mut lasted: SortedMap<u64, Duration> = SortedMap::new();
+    let mut usual = (Duration::ZERO, 0);
+    for (position, at) in changes.iter().copied().enumerate() {
         let rate: u64 = sources.iter().map(|source| source.rate_at(at)).sum();
         let known = sizes.partition_point(|(since, _)| *since <= at);
         let pods = known.checked_sub(1).map_or(0, |last| sizes[last].1);
@@ -359,9 +364,13 @@ fn growth(sizes: &[(Time, u64)], sources: &[&Traffic], end: Time) -> Option<Grow
         let load_milli = (rate / pods).max(1);
         lowest = lowest.min(load_milli);
         let factor_milli = load_milli.saturating_mul(1000) / lowest;
-        if factor_milli > MUCH_MORE_MILLI && most.as_ref().is_none_or(|most: &Growth| load_milli > most.load_milli) {
+        let is_highest = most.as_ref().is_none_or(|most: &Growth| load_milli > most.load_milli);
+        if factor_milli > MUCH_MORE_MILLI && load_milli > usual.1 && is_highest {
             most = Some(Growth { at, load_milli, factor_milli });
         }
+        let total = lasted.entry(load_milli).or_default();
+        *total += changes.get(position + 1).unwrap_or(&end).since(at);
+        usual = usual.max((*total, load_milli));
     }
     most
 }
@@ -392,6 +401,8 @@ mod tests {
         let steady = source(100, 10);
         let starting = [(at(1), 1), (at(12), 5), (at(13), 10)];
         assert_eq!(growth(&starting, &[&steady], at(100)), None, "more and more pods");
+        let surging = [(at(1), 3), (at(60), 4), (at(62), 3)];
+        assert_eq!(growth(&surging, &[&steady], at(100)), None, "a surge pod comes and goes");
         let failing = [&starting[..], &[(at(50), 9), (at(60), 4), (at(70), 0), (at(80), 10)]].concat();
         let found = growth(&failing, &[&steady], at(100));
         assert_eq!(found, Some(Growth { at: at(60), load_milli: 25_000, factor_milli: 2_500 }));

@@ -124,7 +124,7 @@ impl SimHost {
         let back = arrives + self.delay(light, link, there, here);
         let listens = match target {
             Address::Pod(ip) => match self.runtimes.get(&there) {
-                Some(engine) => engine.serving(ip, now, &self.workloads).is_some(),
+                Some(engine) => engine.listens(ip, now, &self.workloads),
                 None => self.externals.at(ip).is_some(),
             },
             process => self.processes.get(&process).is_some_and(|process| process.up),
@@ -133,7 +133,7 @@ impl SimHost {
             let behind = match target {
                 Address::Pod(ip) => {
                     self.judge_pod(now, dial.from, ip, false);
-                    self.stopped_serving_by(there, ip)
+                    self.stopped_serving_by(now, there, ip)
                 }
                 process => self.processes.get(&process).map_or(Cause::NONE, |process| process.holds.cause(now)),
             };
@@ -190,10 +190,11 @@ impl SimHost {
     }
 
     /// Why the program at a pod's address does not serve.
-    pub(in crate::host::sim) fn stopped_serving_by(&self, machine: MachineId, ip: PodIp) -> Cause {
-        let pod = self.runtimes.get(&machine).and_then(|engine| engine.identity_at(ip));
-        let fault = pod.and_then(|pod| self.workloads.unready_by(pod));
-        fault.or_else(|| self.ended_pods.get(&ip).copied()).unwrap_or_default()
+    pub(in crate::host::sim) fn stopped_serving_by(&self, now: Time, machine: MachineId, ip: PodIp) -> Cause {
+        let engine = self.runtimes.get(&machine);
+        let fault = engine.and_then(|engine| self.workloads.unready_by(engine.identity_at(ip)?));
+        let closed = || engine?.closed_by(ip, engine?.serving(ip, now, &self.workloads)?.container, now);
+        fault.or_else(closed).or_else(|| self.ended_pods.get(&ip).copied()).unwrap_or_default()
     }
 
     /// Whether an effect is a heartbeat of a node that must not delay anything else.

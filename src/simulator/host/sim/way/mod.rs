@@ -287,7 +287,7 @@ impl SimHost {
     }
 
     fn listens(&self, now: Time, pod: PodIp, machine: MachineId) -> bool {
-        self.runtimes.get(&machine).is_some_and(|runtime| runtime.serving(pod, now, &self.workloads).is_some())
+        self.runtimes.get(&machine).is_some_and(|runtime| runtime.listens(pod, now, &self.workloads))
     }
 }
 
@@ -410,6 +410,6 @@ impl Walk<'_> {
             return Ok(());
         }
         let setback = Setback::NotListening { pod: self.host.pod_at(there, Address::Pod(pod)) };
-        Err(Stop::refused(self.host.stopped_serving_by(there, pod), setback))
+        Err(Stop::refused(self.host.stopped_serving_by(self.now, there, pod), setback))
     }
 }
