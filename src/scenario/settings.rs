@@ -470,7 +470,9 @@ fn value(text: &str, old: Option<&Node>) -> Node {
         Ok(value) => value,
         // A list or a map in the flow style of YAML, as in `zones=[a, b]`.
         Err(_) if !was_text && text.starts_with(['[', '{']) => {
-            clustersim_manifest::parse_events(text).unwrap_or_else(|| text.into())
+            // YAML takes `{a:b}` for a key without a value, which no user means.
+            let is_complete = |value: &serde_json::Value| without_nulls(value.clone()) == *value;
+            clustersim_manifest::parse_events(text).filter(is_complete).unwrap_or_else(|| text.into())
         }
         Err(_) => serde_json::Value::from(text),
     })

@@ -143,12 +143,13 @@ struct Process {
     /// A shell of the host decides when it ends.
     is_lent: bool,
     ready_at: Time,
-    /// See [`super::workload::Behaviour::alive_after`].
-    alive_after: Option<Duration>,
+    /// See [`super::workload::Behaviour::alive_after`]. This and `closes_after` are
+    /// `Duration::MAX` if they never come, since an `Option` would cost each container 8 bytes.
+    alive_after: Duration,
     /// Set if its start-up may be slowed down. It then replaces `alive_after`.
     computing: Option<Box<probes::Computing>>,
     stops_after: Duration,
-    closes_after: Option<Duration>,
+    closes_after: Duration,
     stop_code: i32,
     /// The planned end of the process: its time, the exit code, and the number of the pending
     /// event. The number identifies events that a newer plan has replaced.
@@ -495,9 +496,9 @@ impl ContainerEngine {
         let cpu = computes.then(|| workloads.usage(identity, role.name).cpu.as_ref()).flatten();
         let (ready_after, stops_after) = (self.stretch(life.ready_after), self.stretch(life.stops_after));
         let (ready_at, stop_code) = (if defect.is_some() { Time::NEVER } else { now + ready_after }, life.stop_code);
-        let alive_after = life.alive_after.map(|after| self.stretch(after));
+        let alive_after = life.alive_after.map_or(Duration::MAX, |after| self.stretch(after));
         let is_stop_described = life.is_stop_described;
-        let closes_after = life.closes_after;
+        let closes_after = life.closes_after.unwrap_or(Duration::MAX);
         let process = Process {
             ready_at,
             alive_after,
@@ -711,7 +712,7 @@ impl ContainerEngine {
 impl Process {
     /// When it begins to pass liveness and startup probes.
     fn alive_at(&self) -> Time {
-        self.alive_after.map_or(self.ready_at, |after| self.ready_at.min(self.started_at + after))
+        self.ready_at.min(self.started_at + self.alive_after)
     }
 
     /// A process that is ready at once and runs on.
@@ -722,10 +723,10 @@ impl Process {
             is_stop_described: false,
             is_lent: false,
             ready_at: now,
-            alive_after: None,
+            alive_after: Duration::MAX,
             computing: None,
             stops_after: Duration::ZERO,
-            closes_after: None,
+            closes_after: Duration::MAX,
             stop_code: 0,
             end: None,
             kill: None,

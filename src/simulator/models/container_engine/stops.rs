@@ -16,8 +16,8 @@ impl ContainerEngine {
         };
         container.cause = requester.cause;
         let process = container.process.as_mut().expect("the container is running");
-        if let Some(after) = process.closes_after {
-            process.stopping.get_or_insert_default().closes_at.get_or_insert(now + after);
+        if process.closes_after < Duration::MAX {
+            process.stopping.get_or_insert_default().closes_at.get_or_insert(now + process.closes_after);
         }
         if process.stops_after < grace {
             let at = now + process.stops_after;
