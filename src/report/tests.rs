@@ -36,7 +36,8 @@ fn the_headers_are_the_contract() {
     );
     assert_eq!(
         header("nodes.csv"),
-        "time,node,ready,pods,cpu_requested,memory_requested,zone,cpu_allocatable,memory_allocatable,gpus_allocatable"
+        "time,node,ready,pods,cpu_requested,memory_requested,zone,cpu_allocatable,memory_allocatable,gpus_allocatable,\
+         gpus_requested"
     );
     assert_eq!(header("etcd.csv"), "time,member,role,term,commit,applied,revision,db_bytes,commit_latency_p99");
     assert_eq!(header("traffic.csv"), "time,service,sent,ok,refused,reset,timeout,p50,p99");
@@ -89,11 +90,11 @@ fn a_lost_node_is_one_row_with_the_times_counted_by_hand() {
     assert_eq!(
         worker,
         [
-            "0.000000,worker-3,,0,0.000,0,zone-c,4.000,17179869184,",
-            "1.000000,worker-3,True,0,0.000,0,zone-c,4.000,17179869184,",
-            "2.000000,worker-3,True,1,0.500,1073741824,zone-c,4.000,17179869184,",
-            "3.000000,worker-3,True,2,1.000,2147483648,zone-c,4.000,17179869184,",
-            "168.000000,worker-3,Unknown,2,1.000,2147483648,zone-c,4.000,17179869184,",
+            "0.000000,worker-3,,0,0.000,0,zone-c,4.000,17179869184,,",
+            "1.000000,worker-3,True,0,0.000,0,zone-c,4.000,17179869184,,",
+            "2.000000,worker-3,True,1,0.500,1073741824,zone-c,4.000,17179869184,,",
+            "3.000000,worker-3,True,2,1.000,2147483648,zone-c,4.000,17179869184,,",
+            "168.000000,worker-3,Unknown,2,1.000,2147483648,zone-c,4.000,17179869184,,",
         ]
     );
 }

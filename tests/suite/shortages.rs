@@ -68,7 +68,7 @@ fn assert_reports_agree(record: &Record, lacked: &Lacked, name: &str) -> f64 {
     let is_near = |column: usize, nanos: u128| cell(column).is_some_and(|it| (it - seconds(nanos)).abs() < 0.002);
     assert!(is_near(9, lacked.pod_nanos) && is_near(10, lacked.down.nanos().into()), "{all}");
     assert!(summary.contains(&format!(" {}", tenths_of(lacked.pod_nanos))), "{all}");
-    // The summary has one size for an outage: the real one, which includes the time until it is seen.
+    // The summary has one size for an outage: the real one, with the time until it is seen.
     let outage = report.measures().all.get(&(HarmKind::SecondsWithoutPods, name.to_owned()));
     let is_told =
         summary.contains("no ready pod") && outage.is_some_and(|it| it.amount.value + 0.5 >= lacked.down.as_secs_f64());

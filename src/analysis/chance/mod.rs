@@ -265,7 +265,11 @@ mod tests {
         let mut samples = Samples { seeds: SEEDS, ..Samples::default() };
         for (number, shape) in [first].into_iter().chain(NOISE.repeat(4)).enumerate() {
             let values = (0..SEEDS).map(|_| shape(stream.index(1000) as u64)).collect();
-            samples.series.push(Series { name: number.to_string(), metric: Metric::DrainSeconds, values });
+            samples.series.push(Series {
+                name: format!("all.{number}.drain_seconds"),
+                metric: Metric::DrainSeconds,
+                values,
+            });
         }
         samples
     }
@@ -275,7 +279,7 @@ mod tests {
     }
 
     fn first_figure(seed: u64, was: Shape, is: Shape) -> Shift {
-        compared(seed, was, is).into_iter().find(|shift| shift.name == "0").unwrap()
+        compared(seed, was, is).into_iter().find(|shift| shift.name == "all.0.drain_seconds").unwrap()
     }
 
     #[test]

@@ -167,7 +167,7 @@ pub fn worsen(dice: &mut Dice, scenario: &mut Value) -> &'static str {
 /// Returns the name of an edit whose design makes it no worse, and changes the scenario so that it
 /// has room for that edit.
 pub fn improvement(dice: &mut Dice, scenario: &mut Value) -> (&'static str, Value) {
-    // These edits move pods. If a fault or a drain named its node, the luck of a place would decide.
+    // These edits move pods. With a named node, the luck of their places would decide.
     scenario["faults"] =
         json!([{ "at": "130s", "for": dice.pick(&["60s", "100s"]), "powerLoss": { "randomNodes": 1 } }]);
     *list(scenario, "steps").last_mut().unwrap() = json!({ "at": "70s", "restart": { "workload": "web" } });
