@@ -10,10 +10,9 @@ use super::samples::{Pair, Series};
 use super::{Judgement, Shift, Statistic};
 use crate::metrics::{Better, Metric, Unit};
 
-/// Rarer losses are larger if they exceed the worst ones of the other side by this factor, and
-/// clearly so if by the second one (our choices).
+/// Rarer losses are larger if they exceed the worst ones of the other side by this factor (our
+/// choice).
 const LARGER: f64 = 1.1;
-const MUCH_LARGER: f64 = 1.5;
 /// The level of the test for their size, once their frequency is known to differ.
 const SINGLE_TEST: f64 = 0.05;
 
@@ -35,6 +34,11 @@ impl Losses {
 
     fn factor_over(&self, commoner: &Losses) -> f64 {
         mean(&self.0) / mean(&commoner.worst_for(self).0)
+    }
+
+    /// Whether a typical loss is larger than any of the other side. One or two can show that.
+    fn are_beyond(&self, other: &Losses) -> bool {
+        other.0.iter().all(|size| median(&self.0) > LARGER * size)
     }
 
     /// The probability that chance makes these losses so much larger. It counts the losses above
@@ -65,7 +69,7 @@ pub(super) fn among(pair: &Pair, answers: &[Shift], tail: f64) -> Option<Shift> 
     let factor = rarer.factor_over(&commoner);
     let is_trade_off = if frequency.judgement.differs() {
         let is_larger = factor > LARGER && rarer.chance_against(&commoner.worst_for(&rarer)) <= SINGLE_TEST;
-        sizes_disagree || is_larger || factor > MUCH_LARGER
+        sizes_disagree || is_larger || rarer.are_beyond(&commoner)
     } else {
         !sizes_disagree && factor > LARGER && rarer.chance_against(&commoner) <= tail
     };
