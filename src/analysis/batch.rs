@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use clustersim_base::ranks::percentile;
 use clustersim_base::{Duration, Map, Name, SortedMap, Time};
-use clustersim_objects::{Key, Kind, Labels, Phase};
+use clustersim_objects::{Key, Kind, Phase};
 use clustersim_scheduler::trace::{QUEUE_LABEL, TRACE_LABEL};
 
 use crate::model::{Model, Pod};
@@ -73,10 +73,6 @@ impl Waits {
 }
 
 impl<'r> Model<'r> {
-    fn labels_of(&self, pod: &Pod) -> Option<&'r Labels> {
-        Some(&self.record.inventory.statuses.pod_labels[pod.labels?].1)
-    }
-
     /// Always false in records up to 0.5.0, which lack labels.
     fn is_of_trace(&self, pod: &Pod) -> bool {
         let label = self.labels_of(pod).and_then(|labels| labels.get(TRACE_LABEL.0));
@@ -86,13 +82,6 @@ impl<'r> Model<'r> {
     #[doc(hidden)]
     pub fn queue_of(&self, pod: &Pod) -> Option<&'r Name> {
         self.labels_of(pod)?.get(QUEUE_LABEL)
-    }
-
-    /// The hash of the template from which a Deployment, StatefulSet or DaemonSet has made a pod.
-    #[doc(hidden)]
-    pub fn revision_of(&self, pod: &Pod) -> Option<&'r Name> {
-        let labels = self.labels_of(pod)?;
-        labels.get("pod-template-hash").or_else(|| labels.get("controller-revision-hash"))
     }
 
     fn is_batch(&self, pod: &Pod) -> bool {

@@ -5,7 +5,7 @@
 
 use clustersim_base::{Duration, FactId, Map, Name, Order, SortedMap, Time};
 use clustersim_clients::operator::WORKLOAD;
-use clustersim_objects::{Key, Kind, Phase};
+use clustersim_objects::{Key, Kind, Labels, Phase};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Fact, Subject, TrafficSpan, What};
 use clustersim_protocol::wire::reasons::StepRole;
@@ -378,6 +378,17 @@ impl<'r> Model<'r> {
     /// The numbers in the plan of the faults that have begun.
     pub(crate) fn fault_numbers(&self) -> impl Iterator<Item = u32> {
         self.fault_orders.keys().copied().filter(|number| self.fault_order(*number) < self.faults().len())
+    }
+
+    pub(crate) fn labels_of(&self, pod: &Pod) -> Option<&'r Labels> {
+        Some(&self.record.inventory.statuses.pod_labels[pod.labels?].1)
+    }
+
+    /// The hash of the template from which a Deployment, StatefulSet or DaemonSet has made a pod.
+    #[doc(hidden)]
+    pub fn revision_of(&self, pod: &Pod) -> Option<&'r Name> {
+        let labels = self.labels_of(pod)?;
+        labels.get("pod-template-hash").or_else(|| labels.get("controller-revision-hash"))
     }
 
     #[doc(hidden)]

@@ -8,7 +8,6 @@ use clustersim_objects::{Key, Quantity};
 use clustersim_protocol::wire::fact::{Subject, What};
 
 use super::axis::{Panel, round_up};
-use super::recovery::staircase;
 use super::{header, marks};
 use crate::Report;
 use crate::model::path_name;
@@ -104,11 +103,11 @@ fn draw_metric(report: &Report, canvas: &mut Canvas, panel: &Panel, readings: &[
     let most = round_up(highest.max(1) as f64 * 1.08);
     panel.value_axis(canvas, most, |value| ((value / 1000.0) as f32).to_string());
     let targets = readings.iter().filter_map(|reading| Some((reading.at, reading.target?)));
-    canvas.dashes(&staircase(panel, targets, most), palette::TEXT, 1.5);
+    canvas.dashes(&panel.staircase(targets, most), palette::TEXT, 1.5);
     // The line has a gap while the metric has no value.
     for known in readings.split_inclusive(|reading| reading.current.is_none()) {
         let until = known.last().filter(|last| last.current.is_none()).map_or(panel.right, |last| panel.x(last.at));
-        let mut line = staircase(panel, known.iter().filter_map(|it| Some((it.at, it.current?))), most);
+        let mut line = panel.staircase(known.iter().filter_map(|it| Some((it.at, it.current?))), most);
         if let Some(last) = line.last_mut() {
             last.0 = until;
             canvas.line(&line, palette::BLUE, 2.0);
@@ -123,7 +122,7 @@ fn draw_pods(report: &Report, canvas: &mut Canvas, panel: &Panel, readings: &[Re
     let most = round_up(readings.iter().map(|reading| reading.wanted).fold(1, u64::max) as f64 * 1.08);
     panel.value_axis(canvas, most, |value| if value.fract() == 0.0 { value.to_string() } else { String::new() });
     canvas.line(
-        &staircase(panel, readings.iter().map(|reading| (reading.at, reading.wanted)), most),
+        &panel.staircase(readings.iter().map(|reading| (reading.at, reading.wanted)), most),
         palette::GREEN,
         2.5,
     );

@@ -94,6 +94,25 @@ impl Panel {
         }
     }
 
+    /// The line of a number that holds from each time until the next.
+    pub fn staircase(&self, values: impl Iterator<Item = (Time, u64)>, most: f64) -> Vec<(f64, f64)> {
+        let mut points: Vec<(f64, f64)> = Vec::new();
+        for (at, value) in values.take_while(|(at, _)| *at <= self.end) {
+            if at <= self.start {
+                points.clear();
+            }
+            let y = self.y(value as f64, most);
+            // Points at the same height form one line, so that its dashes stay regular.
+            if points.last().is_none_or(|last| last.1 != y) {
+                if let Some(last) = points.last_mut() {
+                    last.0 = self.x(at);
+                }
+                points.extend([(self.x(at), y), (self.right, y)]);
+            }
+        }
+        points
+    }
+
     /// Writes the title of the panel above its left corner.
     pub fn caption(&self, canvas: &mut Canvas, text: &str) {
         canvas.text(self.left, self.top - 14.0, text).size(15.0).bold().draw();

@@ -95,7 +95,7 @@ pub fn draw(report: &Report) -> Canvas {
         replicas(&mut canvas, panel, &workload.steps, &unnoticed, most);
         if let (Some(gauge), false) = (model.serving(workload.key), unnoticed.is_empty()) {
             canvas.line(
-                &staircase(panel, gauge.levels.iter().map(|(at, level)| (*at, level.ready)), most),
+                &panel.staircase(gauge.levels.iter().map(|(at, level)| (*at, level.ready)), most),
                 palette::GREEN,
                 3.0,
             );
@@ -156,25 +156,6 @@ fn unnoticed_losses(report: &Report, workload: usize) -> Vec<UnnoticedLoss> {
     found
 }
 
-/// The line of a number that holds from each time until the next.
-pub(super) fn staircase(panel: &Panel, values: impl Iterator<Item = (Time, u64)>, most: f64) -> Vec<(f64, f64)> {
-    let mut points: Vec<(f64, f64)> = Vec::new();
-    for (at, value) in values.take_while(|(at, _)| *at <= panel.end) {
-        if at <= panel.start {
-            points.clear();
-        }
-        let y = panel.y(value as f64, most);
-        // Points at the same height form one line, so that its dashes stay regular.
-        if points.last().is_none_or(|last| last.1 != y) {
-            if let Some(last) = points.last_mut() {
-                last.0 = panel.x(at);
-            }
-            points.extend([(panel.x(at), y), (panel.right, y)]);
-        }
-    }
-    points
-}
-
 fn replicas(canvas: &mut Canvas, panel: &Panel, steps: &[Replicas], unnoticed: &[UnnoticedLoss], most: f64) {
     let spans = || {
         steps.iter().enumerate().filter_map(|(index, step)| {
@@ -202,7 +183,7 @@ fn replicas(canvas: &mut Canvas, panel: &Panel, steps: &[Replicas], unnoticed: &
         let [top, bottom] = [loss.ready, loss.serving].map(|pods| panel.y(pods as f64, most));
         canvas.rect(panel.x(loss.from), top, panel.x(loss.until), bottom, palette::UNNOTICED);
     }
-    let line = |value: fn(&Replicas) -> u64| staircase(panel, steps.iter().map(|step| (step.at, value(step))), most);
+    let line = |value: fn(&Replicas) -> u64| panel.staircase(steps.iter().map(|step| (step.at, value(step))), most);
     canvas.line(&line(|step| step.available), palette::BLUE, 2.0);
     canvas.line(&line(|step| step.ready), palette::ORANGE, 2.0);
     canvas.dashes(&line(|step| step.wanted), palette::TEXT, 1.5);
