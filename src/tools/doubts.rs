@@ -1,16 +1,9 @@
 //! The doubts about an input, in the answers about several runs. They change no exit status.
 
-use clustersim_base::SortedSet;
 use clustersim_base::text::printable;
 
 /// The most doubts in a summary. The JSON has all.
 const MOST_SHOWN: usize = 3;
-
-/// Each doubt once, in the order of their first appearance.
-pub fn distinct<'a>(doubts: impl IntoIterator<Item = &'a String>) -> Vec<String> {
-    let mut seen = SortedSet::new();
-    doubts.into_iter().filter(|doubt| seen.insert(*doubt)).cloned().collect()
-}
 
 /// The lines of a summary.
 pub fn lines(doubts: &[String]) -> String {
@@ -29,7 +22,10 @@ mod tests {
     #[test]
     fn a_summary_names_the_first_doubts_once_and_counts_the_others() {
         let all = ["b", "a", "b", "c", "d", "a"].map(str::to_owned);
-        assert_eq!(super::lines(&super::distinct(&all)), "Unsure: b\nUnsure: a\nUnsure: c\n... 1 more in the JSON\n");
+        assert_eq!(
+            super::lines(&crate::differences::text::distinct(all.into_iter())),
+            "Unsure: b\nUnsure: a\nUnsure: c\n... 1 more in the JSON\n"
+        );
         assert_eq!(super::lines(&[]), "");
     }
 }

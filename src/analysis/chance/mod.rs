@@ -29,7 +29,7 @@ use samples::Pair;
 pub use samples::{EXPECTATION, FigureName, Samples, Series};
 use serde::Serialize;
 
-use crate::metrics::{Better, Metric, OutcomeKind, Tolerance, Unit};
+use crate::metrics::{Better, Metric, ONE, OutcomeKind, Tolerance, Unit};
 
 /// In per cent. Chance alone makes a comparison differ at most once in 50 times.
 pub const CONFIDENCE: u8 = 98;
@@ -145,6 +145,11 @@ impl Shift {
         if self.statistic.is_share() { Unit::PerCent } else { self.metric.unit() }
     }
 
+    /// For a share, the numbers of seeds on the old and the new side.
+    pub fn counts(&self) -> [usize; 2] {
+        [self.was, self.is].map(|share| ((share.unsigned_abs() * self.seeds as u64 + ONE / 2) / ONE) as usize)
+    }
+
     /// The old and the new value, or for an availability their distances from 100 %.
     pub fn losses(&self) -> [u64; 2] {
         [self.was, self.is].map(|value| self.unit().magnitude(value.unsigned_abs()))
@@ -225,7 +230,9 @@ fn most_telling(questions: &[Question], tail: f64) -> Option<Shift> {
             let gravity = if shift.judgement == Judgement::Tolerated { Judgement::Chance } else { shift.judgement };
             let is_striking =
                 gravity <= Judgement::Suspect && shift.statistic.is_share() && shift.was.min(shift.is) == 0;
-            (gravity, !is_striking, shift.statistic != Statistic::Mean)
+            // More seeds may clear a few runs without an end, but not the times of all the others.
+            let may_be_cleared = shift.statistic == Statistic::Never && needs_more_seeds(shift);
+            (gravity, may_be_cleared, !is_striking, shift.statistic != Statistic::Mean)
         })
     })?;
     shift.size_tendency = size_tendency;
@@ -240,7 +247,7 @@ mod tests {
     use clustersim_base::random::Seed;
 
     use super::*;
-    use crate::metrics::{ONE, Observation};
+    use crate::metrics::Observation;
 
     const SEEDS: usize = 60;
 
@@ -321,6 +328,34 @@ mod tests {
             assert!(all.iter().any(needs_more_seeds));
             confirm(&mut all, &side(5 * SEEDS, one_in));
             assert_eq!(all[0].judgement, expected, "{one_in}");
+        }
+    }
+
+    #[test]
+    fn an_expectation_is_not_worse_if_it_fails_once_or_has_failed_before() {
+        for (before, after) in [(0, 1), (2, 7), (5, 0)] {
+            let [was, is] = [(1, before), (2, after)].map(|(seed, failures)| {
+                let mut side = samples(seed, NOISE[0]);
+                side.add_expectation(0, "ready", &Vec::from_iter((0..SEEDS).map(|seed| Some(seed >= failures))));
+                side
+            });
+            let all = shifts(&was, &is, 1, &|_| Stated::Nothing);
+            let shift = all.iter().find(|shift| shift.metric == EXPECTATION).unwrap();
+            assert_ne!(shift.judgement, Judgement::Worse, "{before} {after}");
+        }
+    }
+
+    #[test]
+    fn more_seeds_do_not_clear_a_figure_that_is_worse_in_all_seeds() {
+        let side = |seeds: usize, time: u64, stuck: usize| {
+            let values = (0..seeds).map(|seed| if seed < stuck { Observation::Never } else { seconds(time) }).collect();
+            let series = Series { name: "all.0.drain_seconds".into(), metric: Metric::DrainSeconds, values };
+            Samples { seeds, series: vec![series], ..Samples::default() }
+        };
+        for (time, expected) in [(10, Judgement::Suspect), (20, Judgement::Worse)] {
+            let mut all = shifts(&side(SEEDS, 10, 0), &side(SEEDS, time, 10), 1, &|_| Stated::Nothing);
+            confirm(&mut all, &side(5 * SEEDS, time, 10));
+            assert_eq!(all[0].judgement, expected, "{time}");
         }
     }
 

@@ -6,19 +6,14 @@
 use clustersim_base::maths::{exp, ln};
 
 use super::{CONFIDENCE, EXPECTATION, Judgement, Samples, Shift, Statistic};
-use crate::metrics::ONE;
 
 /// An alarm rests on few seeds if fewer than this many are worse.
 const FEW: usize = 12;
 
-fn count(share: i64, seeds: usize) -> usize {
-    ((share.unsigned_abs() * seeds as u64 + ONE / 2) / ONE) as usize
-}
-
 /// Whether an alarm, or the doubt about an expectation, rests on a few of the seeds.
 pub fn needs_more_seeds(shift: &Shift) -> bool {
     let is_doubt = shift.judgement == Judgement::Suspect && shift.metric == EXPECTATION;
-    let [was, is] = [shift.was, shift.is].map(|share| count(share, shift.seeds));
+    let [was, is] = shift.counts();
     (shift.judgement == Judgement::Worse || is_doubt)
         && matches!(shift.statistic, Statistic::Occurs | Statistic::Never)
         && 10 * was <= shift.seeds
@@ -35,7 +30,7 @@ pub fn confirm(shifts: &mut [Shift], all: &Samples) {
         let unit = series.metric.unit();
         let numbers = Vec::from_iter(series.values.iter().filter_map(|it| shift.statistic.number(*it, unit)));
         let is = (numbers.iter().filter(|number| **number > 0.0).count(), numbers.len());
-        let is_certain = chance_of_so_few((count(shift.was, shift.seeds), shift.seeds), is) <= level;
+        let is_certain = chance_of_so_few((shift.counts()[0], shift.seeds), is) <= level;
         shift.judgement = if is_certain { Judgement::Worse } else { Judgement::Suspect };
     }
     super::order(shifts);

@@ -33,7 +33,7 @@ pub(super) struct Pair {
 }
 
 /// The parts of a figure's name, for people.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct FigureName {
     /// The description of its fault, step or expectation. `None` for the whole run.
     pub source: Option<String>,
@@ -42,7 +42,7 @@ pub struct FigureName {
 
 impl Series {
     /// The same figure of a scenario that lacks it.
-    fn absent(&self) -> Series {
+    pub(crate) fn absent(&self) -> Series {
         let value = if self.metric == EXPECTATION { Observation::Absent } else { self.metric.if_absent() };
         Series { values: vec![value; self.values.len()], ..self.clone() }
     }
@@ -117,16 +117,10 @@ impl Samples {
 
     /// All figures of either side. Those that only `old` has come last.
     pub(super) fn paired_with(&self, old: &Samples) -> Vec<Pair> {
-        let former_sources = self.sources_in(old);
         let mut unpaired: Map<&str, &Series> = old.series.iter().map(|series| (series.name.as_str(), series)).collect();
         let has_shares = self.has_shares() || old.has_shares();
         let mut pairs = Vec::new();
-        for is in &self.series {
-            let source = self.source_of(is);
-            let former_name = match source {
-                Some(own) => former_sources.get(own).map(|former| is.name.replacen(own, former, 1)),
-                None => Some(is.name.clone()),
-            };
+        for (is, former_name) in self.series.iter().zip(self.names_in(old)) {
             let was = former_name.and_then(|name| unpaired.remove(name.as_str()));
             pairs.push(Pair {
                 was: was.cloned().unwrap_or_else(|| is.absent()),
@@ -144,6 +138,16 @@ impl Samples {
             });
         }
         pairs
+    }
+
+    /// The name that each figure has in `old`. `None` if `old` lacks its source.
+    pub(crate) fn names_in(&self, old: &Samples) -> Vec<Option<String>> {
+        let former_sources = self.sources_in(old);
+        let former_name = |series: &Series| match self.source_of(series) {
+            Some(own) => former_sources.get(own).map(|former| series.name.replacen(own, former, 1)),
+            None => Some(series.name.clone()),
+        };
+        self.series.iter().map(former_name).collect()
     }
 
     /// The name that each source has in `old`. A further step changes the numbers of the later

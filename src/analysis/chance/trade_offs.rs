@@ -38,7 +38,7 @@ impl Losses {
 
     /// Whether a typical loss is larger than any of the other side. One or two can show that.
     fn are_beyond(&self, other: &Losses) -> bool {
-        other.0.iter().all(|size| median(&self.0) > LARGER * size)
+        other.0.last().is_some_and(|worst| median(&self.0) > LARGER * worst)
     }
 
     /// The probability that chance makes these losses so much larger. It counts the losses above

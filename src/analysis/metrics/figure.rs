@@ -74,6 +74,18 @@ impl Observation {
     }
 }
 
+impl Metric {
+    /// Its plain name, with that of the workload or Service.
+    pub fn label_of(self, subject: Option<&str>) -> String {
+        let label = self.row().label;
+        match subject {
+            _ if self.is_total() => label.replace("{}", subject.unwrap_or_default()),
+            Some(subject) => format!("{subject} {label}"),
+            None => label.to_owned(),
+        }
+    }
+}
+
 impl Figure {
     /// `fault1.default/web.ready_again_after`, `all.default/web.latency_p99`, `counts.pods`.
     pub fn name(&self) -> String {
@@ -86,13 +98,11 @@ impl Figure {
 
     /// The same for people: `power loss of worker-3: default/web ready again`.
     pub fn label(&self, runs: &[impl AsRef<Readings>]) -> String {
-        let label = self.metric.row().label;
-        if self.metric.is_total() {
-            return label.replace("{}", self.subject.as_deref().unwrap_or_default());
+        let label = self.metric.label_of(self.subject.as_deref());
+        if self.metric.is_total() || self.source == Source::All {
+            return label;
         }
-        let source = if self.source == Source::All { String::new() } else { format!("{}: ", self.source_words(runs)) };
-        let subject = self.subject.as_ref().map_or_else(String::new, |subject| format!("{subject} "));
-        format!("{source}{subject}{label}")
+        format!("{}: {label}", self.source_words(runs))
     }
 
     fn is_of(&self, row: &RecoveryRow) -> bool {

@@ -85,7 +85,7 @@ table! {
             "Time until all lost pods had new nodes",
             SinceFault(|row| row.replaced);
         ReadyAgain: "ready_again_after", "ready again", Seconds, Less,
-            "Time until all pods were ready again",
+            "Time until all pods were ready again. After a step, it is an outcome: the time of a change",
             SinceFault(|row| row.ready_again);
         Unavailable: "unavailable_seconds", "unavailable pods", PodSeconds, Less,
             "Unavailable pods, added up over time",

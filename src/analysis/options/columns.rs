@@ -2,7 +2,7 @@
 
 use clustersim_base::{Order, SortedMap};
 
-use crate::chance::{EXPECTATION, FigureName, Judgement, Samples, Series, Shift, mean, of_mean};
+use crate::chance::{FigureName, Judgement, Samples, Series, Shift, mean, of_mean};
 use crate::metrics::{Better, Metric, Observation, OutcomeKind, Unit};
 
 /// The probability that the true mean lies beyond one end of a cell's interval.
@@ -139,42 +139,51 @@ pub fn columns(options: &[&Samples], shifts: &[&Shift], most: usize) -> Vec<Colu
     shown
 }
 
-/// The first option that has a figure, and its series in each option.
-type Found<'s> = (&'s Samples, Vec<Option<&'s Series>>);
+/// Identifies a figure among options that number their steps and expectations differently.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Identity {
+    NameInFirstOption(String),
+    Words(FigureName),
+}
+
+/// The series of each outcome in each option.
+fn matched<'s>(options: &[&'s Samples], has_shares: bool) -> SortedMap<(Metric, Identity), Vec<Option<&'s Series>>> {
+    let mut figures = SortedMap::new();
+    for (position, samples) in options.iter().enumerate() {
+        for (series, name) in samples.series.iter().zip(samples.names_in(options[0])) {
+            if samples.outcome(series, has_shares).is_some() {
+                let identity = name.map_or_else(|| Identity::Words(samples.words(series)), Identity::NameInFirstOption);
+                let of_options = figures.entry((series.metric, identity)).or_insert(vec![None; options.len()]);
+                of_options[position] = Some(series);
+            }
+        }
+    }
+    figures
+}
 
 /// The most telling figure of each metric that is an outcome.
 fn candidates(options: &[&Samples], shifts: &[&Shift]) -> Vec<Column> {
     let has_shares = options.iter().any(|samples| samples.has_shares());
-    let mut figures: SortedMap<(Metric, &str), Found> = SortedMap::new();
-    for (position, samples) in options.iter().enumerate() {
-        for series in samples.series.iter().filter(|series| samples.outcome(series, has_shares).is_some()) {
-            let of_options =
-                figures.entry((series.metric, &series.name)).or_insert((samples, vec![None; options.len()]));
-            of_options.1[position] = Some(series);
-        }
-    }
-    let mut judgements: SortedMap<&str, Judgement> = SortedMap::new();
+    let mut judgements: SortedMap<(&str, FigureName), Judgement> = SortedMap::new();
     for shift in shifts {
-        let gravest = judgements.entry(&shift.name).or_insert(shift.judgement);
+        let gravest = judgements.entry((&shift.name, shift.words.clone())).or_insert(shift.judgement);
         *gravest = shift.judgement.min(*gravest);
     }
     let mut all: Vec<Column> = Vec::new();
-    for ((metric, name), (owner, of_options)) in figures {
-        let Some(series) = of_options.iter().flatten().next() else { continue };
-        let Some(outcome) = owner.outcome(series, has_shares) else { continue };
-        let absent = if metric == EXPECTATION { Observation::Absent } else { metric.if_absent() };
-        let cell = |(series, samples): (&Option<&Series>, &&Samples)| match series {
-            Some(series) => Cell::new(metric, &series.values),
-            None => Cell::new(metric, &vec![absent; samples.seeds]),
-        };
+    for ((metric, _), of_options) in matched(options, has_shares) {
+        let present = Vec::from_iter(options.iter().zip(&of_options).filter_map(|(owner, it)| Some((*owner, (*it)?))));
+        let (owner, first) = present[0];
+        let Some(outcome) = owner.outcome(first, has_shares) else { continue };
+        let judged = present.iter().filter_map(|(owner, it)| judgements.get(&(it.name.as_str(), owner.words(it))));
+        let absent = first.absent();
         let column = Column {
-            figure: name.to_owned(),
-            words: owner.words(series),
+            figure: first.name.clone(),
+            words: owner.words(first),
             metric,
             outcome,
             has_siblings: false,
-            judgement: judgements.get(name).copied().unwrap_or(Judgement::Same),
-            cells: of_options.iter().zip(options).map(cell).collect(),
+            judgement: judged.min().copied().unwrap_or(Judgement::Same),
+            cells: of_options.iter().map(|series| Cell::new(metric, &series.unwrap_or(&absent).values)).collect(),
         };
         match all.last_mut().filter(|last| last.metric == metric) {
             Some(last) if column.rank() < last.rank() => *last = Column { has_siblings: true, ..column },
@@ -189,6 +198,21 @@ fn candidates(options: &[&Samples], shifts: &[&Shift]) -> Vec<Column> {
 mod tests {
     use super::*;
     use crate::metrics::ONE;
+
+    #[test]
+    fn a_column_follows_an_expectation_to_its_new_number() {
+        let option = |expectations: &[(&str, bool)]| {
+            let mut samples = Samples { seeds: 5, ..Samples::default() };
+            for (position, (description, holds)) in expectations.iter().enumerate() {
+                samples.add_expectation(position, description, &[Some(*holds); 5]);
+            }
+            samples
+        };
+        let old = option(&[("ready", false), ("drained", true)]);
+        let new = option(&[("drained", true), ("ready", false)]);
+        let column = &columns(&[&old, &new], &[], 1)[0];
+        assert_eq!((column.words.source.as_deref(), column.cells[0].hit, column.cells[1].hit), (Some("ready"), 5, 5));
+    }
 
     #[test]
     fn the_size_of_an_incident_is_that_of_the_seeds_with_one() {

@@ -26,7 +26,7 @@ pub struct Cells {
 
 impl Cells {
     pub fn new(shift: &Shift) -> Cells {
-        let [was, is] = [shift.was, shift.is].map(|value| side(shift, value));
+        let [was, is] = sides(shift);
         let interval = shift.interval.map(|(low, high)| format!("{} to {}", signed(shift, low), signed(shift, high)));
         let difference = signed(shift, shift.difference) + &symbol(shift).replace('%', "points");
         if shift.judgement == Judgement::Same {
@@ -36,11 +36,11 @@ impl Cells {
     }
 }
 
-fn side(shift: &Shift, value: i64) -> String {
+fn sides(shift: &Shift) -> [String; 2] {
     if shift.statistic.is_share() {
-        format!("{} of {}", (value.unsigned_abs() * shift.seeds as u64 + ONE / 2) / ONE, shift.seeds)
+        shift.counts().map(|count| format!("{count} of {}", shift.seeds))
     } else {
-        digits(shift, value) + &symbol(shift)
+        [shift.was, shift.is].map(|value| digits(shift, value) + &symbol(shift))
     }
 }
 
@@ -110,12 +110,10 @@ fn result(shift: &Shift) -> String {
 
 /// `power loss of worker-3: default/web ready again`.
 pub fn plain_name(shift: &Shift) -> String {
-    let label = shift.metric.row().label;
-    let subject = shift.words.subject.as_deref().unwrap_or_default();
-    let name = if shift.metric.is_total() { label.replace("{}", subject) } else { format!("{subject} {label}") };
+    let name = shift.metric.label_of(shift.words.subject.as_deref());
     match &shift.words.source {
-        Some(source) => format!("{}: {}", shorten(source, 40), name.trim_start()),
-        None => name.trim_start().to_owned(),
+        Some(source) => format!("{}: {name}", shorten(source, 40)),
+        None => name,
     }
 }
 

@@ -19,13 +19,15 @@ const MOST_COLUMNS: usize = 6;
 const MOST_RANKED: usize = 200;
 
 pub struct OptionTable {
-    /// The name of what the options differ in, such as `replicas`.
-    pub heading: String,
+    /// The settings in which the options differ, such as `replicas`.
+    settings: Vec<String>,
     pub labels: Vec<String>,
     pub seeds: usize,
     pub columns: Vec<Column>,
     /// For each option, the position of one that beats it. Empty if they are not ranked.
     beaten_by: Vec<Option<usize>>,
+    /// The first two options between which the ranking has found a difference.
+    differing: Option<(usize, usize)>,
     /// At most two.
     pub sentences: Vec<String>,
 }
@@ -39,7 +41,7 @@ struct Pairing {
 
 /// The options of a table, and which of them can be compared.
 pub struct Options<'o> {
-    pub heading: String,
+    pub settings: Vec<String>,
     pub labels: Vec<String>,
     pub samples: Vec<&'o Samples>,
     /// Whether the runs of two options are equally long. Only then can one be better.
@@ -64,24 +66,40 @@ impl OptionTable {
             is,
             shifts: shifts(&outcomes[was], &outcomes[is], count - 1, &|_| Stated::Nothing),
         };
+        let mut differing = None;
+        // Each pair is compared in one direction only, so that the marks agree with the sentences.
+        let mut beats = |one: usize, other: usize| {
+            let (was, is) = (one.min(other), one.max(other));
+            let balance = Balance::of(&pairing(was, is).shifts);
+            if balance != Balance::Alike {
+                differing.get_or_insert((was, is));
+            }
+            balance == if one == is { Balance::Better } else { Balance::Worse }
+        };
         let mut beaten_by = Vec::new();
         if seeds >= FEWEST_SEEDS && (2..=MOST_RANKED).contains(&count) {
             for own in 0..count {
                 let mut others = (0..count).filter(|other| *other != own && (options.are_comparable)(own, *other));
-                beaten_by.push(others.find(|other| beats(*other, own, &pairing)));
+                beaten_by.push(others.find(|other| beats(*other, own)));
             }
         }
         let mut table = OptionTable {
-            heading: options.heading,
+            settings: options.settings,
             labels: options.labels,
             seeds,
             columns: Vec::new(),
             beaten_by,
+            differing,
             sentences: Vec::new(),
         };
         let mut pairs = table.telling_pairs();
         pairs.retain(|(was, is)| (options.are_comparable)(*was, *is));
-        let told = Vec::from_iter(pairs.into_iter().map(|(was, is)| pairing(was, is)));
+        let mut told = Vec::from_iter(pairs.into_iter().map(|(was, is)| pairing(was, is)));
+        if let Some((was, is)) = differing
+            && told.iter().all(|pairing| Balance::of(&pairing.shifts) == Balance::Alike)
+        {
+            told = vec![pairing(was, is)];
+        }
         let all = Vec::from_iter(known.iter().copied().chain(told.iter().flat_map(|pairing| &pairing.shifts)));
         table.columns = columns(&Vec::from_iter(&outcomes), &all, MOST_COLUMNS);
         let has_equal_lengths = (1..count).all(|other| (options.are_comparable)(0, other));
@@ -92,7 +110,8 @@ impl OptionTable {
     /// Two options whose shifts the caller has judged by rules of its own.
     pub fn of_pair(labels: [&str; 2], samples: [&Samples; 2], shifts: &[Shift]) -> OptionTable {
         let mut table = OptionTable {
-            heading: String::new(),
+            settings: Vec::new(),
+            differing: None,
             labels: labels.map(str::to_owned).into(),
             seeds: samples[0].seeds,
             columns: columns(&samples, &Vec::from_iter(shifts), MOST_COLUMNS),
@@ -103,14 +122,17 @@ impl OptionTable {
         table
     }
 
+    pub fn heading(&self) -> String {
+        self.settings.join(", ")
+    }
+
     fn unbeaten(&self) -> Vec<usize> {
         (0..self.beaten_by.len()).filter(|option| self.beaten_by[*option].is_none()).collect()
     }
 
     /// Whether the option gets a mark. None does if no comparison has found a difference.
     pub fn is_marked(&self, option: usize) -> bool {
-        let differ = self.columns.iter().any(|column| column.judgement.differs());
-        self.beaten_by.get(option) == Some(&None) && (differ || self.unbeaten().len() < self.labels.len())
+        self.beaten_by.get(option) == Some(&None) && self.differing.is_some()
     }
 
     /// At most this many options, in their order. The marked ones are left out last.
@@ -127,7 +149,7 @@ impl OptionTable {
         let count = self.labels.len();
         match self.unbeaten()[..] {
             _ if count <= 2 => Vec::from_iter((1..count).map(|second| (0, second))),
-            [0] => vec![(1, 0)],
+            [0] => vec![(0, 1)],
             [only] => vec![(0, only)],
             _ if count == 3 => vec![(0, 1), (1, 2)],
             [first, .., last] => vec![(first, last)],
@@ -176,8 +198,32 @@ impl Serialize for OptionTable {
     }
 }
 
-/// Each pair is compared in one direction only, so that the marks agree with the sentences.
-fn beats(one: usize, other: usize, pairing: &dyn Fn(usize, usize) -> Pairing) -> bool {
-    let balance = Balance::of(&pairing(one.min(other), one.max(other)).shifts);
-    balance == if one > other { Balance::Better } else { Balance::Worse }
+#[cfg(test)]
+mod tests {
+    use clustersim_analysis::chance::Series;
+    use clustersim_analysis::metrics::{Metric, ONE, Observation};
+
+    use super::*;
+
+    /// The conclusion about options whose drains take these times.
+    fn conclusion(seconds: &[u64]) -> String {
+        let all = Vec::from_iter(seconds.iter().map(|time| {
+            let values = vec![Observation::Value(time * ONE); 5];
+            let series = Series { name: "all.a.drain_seconds".into(), metric: Metric::DrainSeconds, values };
+            Samples { seeds: 5, series: vec![series], ..Samples::default() }
+        }));
+        let labels = (0..seconds.len()).map(|option| option.to_string()).collect();
+        let options =
+            Options { settings: Vec::new(), labels, samples: all.iter().collect(), are_comparable: &|_, _| true };
+        OptionTable::ranked(options, &[]).sentences.join(" ")
+    }
+
+    #[test]
+    fn options_are_called_alike_only_if_each_pair_is() {
+        assert!(conclusion(&[1000, 1010, 1000, 1010]).starts_with("No outcome differs"));
+        assert!(conclusion(&[1000, 1015, 1030]).contains("Against 0, 2 is worse"));
+        let mut many = vec![1000; MOST_RANKED + 1];
+        many[7] = 5000;
+        assert!(conclusion(&many).starts_with("More than 200 options are not ranked."));
+    }
 }

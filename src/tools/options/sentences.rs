@@ -5,7 +5,7 @@ use clustersim_analysis::metrics::OutcomeKind;
 use clustersim_analysis::options::{Balance, counterweights};
 use clustersim_base::words::{at_most, listed};
 
-use super::{OptionTable, Pairing};
+use super::{MOST_RANKED, OptionTable, Pairing};
 use crate::differences::text::{distinct, plain_name, topic};
 
 const RARER: &str = "has rarer but larger losses";
@@ -21,16 +21,12 @@ pub(super) fn about(table: &OptionTable, told: &[Pairing], has_equal_lengths: bo
     let mut all = Vec::new();
     if !has_equal_lengths {
         all.push("Only options of the same duration are compared, since it changes the shares.".to_owned());
+    } else if table.labels.len() > MOST_RANKED {
+        all.push(format!("More than {MOST_RANKED} options are not ranked."));
+    } else if table.labels.len() > 2 && table.differing.is_none() {
+        return vec!["No outcome differs by more than chance and its tolerance.".to_owned()];
     } else if table.labels.len() > 2 && told.len() < 2 {
         all.extend(ranking(table));
-    }
-    let are_alike = told.iter().all(|pairing| Balance::of(&pairing.shifts) == Balance::Alike);
-    if table.labels.len() > 2
-        && has_equal_lengths
-        && are_alike
-        && !(0..table.labels.len()).any(|it| table.is_marked(it))
-    {
-        return vec!["No outcome differs by more than chance and its tolerance.".to_owned()];
     }
     all.extend(told.iter().map(|pairing| of_pair(table, pairing)));
     all.truncate(2);
@@ -51,12 +47,10 @@ impl OptionTable {
     /// `replicas=4` in a sweep of one setting, or else the label.
     fn name(&self, option: usize) -> String {
         let label = &self.labels[option];
-        if self.heading.contains(", ") {
-            format!("({label})")
-        } else if self.heading.is_empty() || label.contains('=') {
-            label.clone()
-        } else {
-            format!("{}={label}", self.heading)
+        match &self.settings[..] {
+            [setting] if !label.contains('=') => format!("{setting}={label}"),
+            [] | [_] => label.clone(),
+            [_, _, ..] => format!("({label})"),
         }
     }
 }

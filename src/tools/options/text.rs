@@ -14,7 +14,7 @@ const MOST_ROWS: usize = 24;
 impl OptionTable {
     /// The two lines of each heading.
     pub fn headings(&self) -> Vec<[String; 2]> {
-        [[self.heading.clone(), String::new()]].into_iter().chain(self.columns.iter().map(heading)).collect()
+        [[self.heading(), String::new()]].into_iter().chain(self.columns.iter().map(heading)).collect()
     }
 
     /// The label of an option with its mark, and then its cells.

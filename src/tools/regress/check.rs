@@ -15,6 +15,7 @@ use super::trial::Trial;
 use super::{
     Baseline, BaselineChanges, Bless, Case, ChangedExpectation, Check, Divergence, figures, length, start_order,
 };
+use crate::differences::text::distinct;
 use crate::sweep::plan::run_command;
 use crate::sweep::{self, Outcome, SweepError};
 
@@ -38,10 +39,10 @@ pub(super) fn bless(case: &Case, record: Record, baselines: &Path, bless: Bless)
         let order = start_order_of(case, &record)?;
         drop(record);
         let outcomes = with_other_seeds(case, first, seeds)?;
-        if let Some(panic) = first_panic(case, &outcomes) {
+        if let Some(panic) = first_panic(case, &case.sets, &outcomes) {
             return Ok(panic);
         }
-        baseline.violations.extend(violations_of_other_seeds(case, &outcomes));
+        baseline.violations = violations(case, &outcomes);
         baseline.samples = Some(RecordedSamples::new(&outcomes, order, case.plan.duration));
     }
     baseline.keep_tolerances(before);
@@ -68,11 +69,10 @@ pub(super) fn check(case: &Case, record: Record, baselines: &Path) -> Result<Che
     drop(record);
 
     let outcomes = with_other_seeds(case, first, was.seeds)?;
-    if let Some(panic) = first_panic(case, &outcomes) {
+    if let Some(panic) = first_panic(case, &case.sets, &outcomes) {
         return Ok(panic);
     }
-    changes.violations.extend(violations_of_other_seeds(case, &outcomes));
-    changes.violations.retain(|violation| !baseline.violations.contains(violation));
+    let mut broken = violations(case, &outcomes);
     let mut trial = Trial::new(case, baseline, &was, unknown, outcomes);
     if let Some(length) = recorded.length().filter(|length| trial.may_follow_length(*length)) {
         trial.repeat_with(length::setting(length))?;
@@ -83,6 +83,12 @@ pub(super) fn check(case: &Case, record: Record, baselines: &Path) -> Result<Che
         changes.in_old_order = true;
     }
     changes.more_seeds = trial.confirm_rare_events()?;
+    // The trial may have repeated the runs, or added some.
+    if let Some(panic) = first_panic(case, &trial.sets, &trial.outcomes) {
+        return Ok(panic);
+    }
+    broken.extend(violations(case, &trial.outcomes));
+    changes.violations = distinct(broken.into_iter().filter(|violation| !baseline.violations.contains(violation)));
     // The seeds together decide about an expectation that both sides have judged.
     changes
         .expectations
@@ -155,15 +161,17 @@ fn with_other_seeds(case: &Case, first: Outcome, seeds: usize) -> Result<Vec<Out
     Ok(outcomes)
 }
 
-fn first_panic(case: &Case, outcomes: &[Outcome]) -> Option<Check> {
+fn first_panic(case: &Case, sets: &[String], outcomes: &[Outcome]) -> Option<Check> {
     let position = outcomes.iter().position(|outcome| outcome.digest.is_empty())?;
-    Some(Check::Panicked(format!("see {}", run_command(&case.scenario, seed_at(case, position), &case.sets))))
+    Some(Check::Panicked(format!("see {}", run_command(&case.scenario, seed_at(case, position), sets))))
 }
 
-fn violations_of_other_seeds(case: &Case, outcomes: &[Outcome]) -> Vec<String> {
+/// The broken invariants of all runs. Those of the first seed don't name it.
+fn violations(case: &Case, outcomes: &[Outcome]) -> Vec<String> {
     let mut all = Vec::new();
-    for (position, outcome) in outcomes.iter().enumerate().skip(1) {
-        all.extend(outcome.violations.iter().map(|violation| format!("seed {}: {violation}", seed_at(case, position))));
+    for (position, outcome) in outcomes.iter().enumerate() {
+        let seed = if position == 0 { String::new() } else { format!("seed {}: ", seed_at(case, position)) };
+        all.extend(outcome.violations.iter().map(|violation| format!("{seed}{violation}")));
     }
     all
 }

@@ -24,9 +24,9 @@ pub(super) struct Trial<'c> {
     was: &'c Samples,
     /// The metrics that the baseline lacks.
     unknown: &'c [Metric],
-    sets: Vec<String>,
+    pub sets: Vec<String>,
     order: &'c [String],
-    outcomes: Vec<Outcome>,
+    pub outcomes: Vec<Outcome>,
     is: Samples,
     shifts: Vec<Shift>,
 }

@@ -114,7 +114,10 @@ fn draw(results: &SweepResults, summary: &SweepSummary) -> Canvas {
     }
     let about = format!(
         "{}  ·  seeds {} to {}  ·  {}",
-        summary.name, summary.first_seed, summary.last_seed, summary.table.heading
+        summary.name,
+        summary.first_seed,
+        summary.last_seed,
+        summary.table.heading()
     );
     options::picture::draw(&summary.table, &about, settings::curves(results.sweep).as_ref())
 }

@@ -21,8 +21,8 @@ fn name(sweep: &Sweep, setting: usize) -> String {
     if is_ambiguous { own.path.clone() } else { end(own) }
 }
 
-pub fn heading(sweep: &Sweep) -> String {
-    Vec::from_iter((0..sweep.vary.len()).map(|setting| name(sweep, setting))).join(", ")
+pub fn names(sweep: &Sweep) -> Vec<String> {
+    (0..sweep.vary.len()).map(|setting| name(sweep, setting)).collect()
 }
 
 /// The label of each variation: its short values.

@@ -12,6 +12,7 @@ use serde::Serialize;
 use super::statistics::{Share, ValueDistribution};
 use super::study::{self, Means};
 use super::{Outcome, Sweep, SweepResults, settings, table};
+use crate::differences::text::distinct;
 use crate::differences::{Differences, ShiftJson, samples};
 use crate::options::{OptionTable, Options};
 
@@ -131,7 +132,7 @@ impl SweepSummary {
         let all_samples = Vec::from_iter((0..sweep.variations.len()).map(|it| samples(results.outcomes_of(it))));
         let differences = against_first(sweep, &all_samples);
         let options = Options {
-            heading: settings::heading(sweep),
+            settings: settings::names(sweep),
             labels: settings::labels(sweep),
             samples: all_samples.iter().collect(),
             are_comparable: &|one, other| settings::have_same_duration(sweep, one, other),
@@ -180,7 +181,7 @@ impl SweepSummary {
             held: held(&results.outcomes),
             variations: (0..sweep.variations.len()).map(part).collect(),
             failing: results.outcomes.iter().enumerate().filter(|(_, outcome)| !outcome.held()).map(failing).collect(),
-            doubts: crate::doubts::distinct(results.outcomes.iter().flat_map(|outcome| &outcome.doubts)),
+            doubts: distinct(results.outcomes.iter().flat_map(|outcome| &outcome.doubts).cloned()),
             digest: digest.digest().to_string(),
             table: option_table,
             differences,

@@ -144,10 +144,10 @@ fn table(telling: &[usize], part: &VariationSummary, is_verbose: bool) -> String
 fn plain_name(figure: &Statistics) -> String {
     let metric = figure.of.metric;
     let indent = if figure.fault.is_empty() { "" } else { "  " };
-    let subject = figure.workload.as_ref().map_or_else(String::new, |subject| format!("{subject} "));
+    let subject = figure.workload.as_ref().map(|subject| subject.replace('_', " "));
     let symbol = metric.unit().symbol();
     let unit = if symbol.is_empty() { String::new() } else { format!(", {symbol}") };
-    format!("{indent}{}{}{unit}", printable(&subject.replace('_', " ")), metric.row().label)
+    format!("{indent}{}{unit}", printable(&metric.label_of(subject.as_deref())))
 }
 
 /// A table below its header. Empty if it has no other row.

@@ -217,8 +217,9 @@ fn a_sweep_a_comparison_and_a_baseline_find_the_same_differences() {
     let worse = figures_that_are("worse", &compared["differences"]);
     assert!(worse.contains(&"all.makespan_seconds") && compared["equal"] == false, "{compared}");
     assert_eq!(figures_that_are("worse", &case.with("trace.nodeShare=50%")["differences"]), worse);
-    for file in ["sweep/differences.csv", "sweep/differences.svg", "compare/compare.csv", "compare/compare.svg"] {
-        assert!(case.read(file).contains("makespan"), "{file}");
+    for stem in ["sweep/differences", "compare/compare"] {
+        assert!(case.read(&format!("{stem}.csv")).contains("all.makespan_seconds"), "{stem}");
+        assert!(case.read(&format!("{stem}.svg")).contains("makespan"), "{stem}");
     }
     let few = sim(folder, &["sweep", "trace.yaml", "--seeds=1..3", "--vary=trace.nodeShare=100%,50%", "--no-plots"]);
     assert!(printed(&few).contains("No difference can be told from chance with fewer than 5 seeds"), "{few:?}");

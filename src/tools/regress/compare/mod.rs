@@ -25,6 +25,7 @@ use super::difference::{self, DifferenceSearch, FirstDifference};
 use super::facts::Facts;
 use super::figures::shown;
 use super::text;
+use crate::differences::text::distinct;
 use crate::doubts;
 use crate::layout::{columns, indented};
 use crate::options::OptionTable;
@@ -67,6 +68,7 @@ pub struct RunComparison<'r> {
     pub b: &'r ComparedRun,
     /// What differs between the runs: name, seed, settings.
     pub labels: [String; 2],
+    outcomes: OptionTable,
     pub rows: Vec<ComparedFigure>,
     /// (description, results of A and B). The outer `None`: that run has no such expectation. The
     /// inner `None`: it ended too early to judge it.
@@ -82,14 +84,17 @@ impl<'r> RunComparison<'r> {
             DifferenceSearch::Difference(difference) => Some(difference),
             DifferenceSearch::Equal | DifferenceSearch::Incomplete => None,
         };
+        let readings = [a, b].map(|run| Readings::new(&Analysis::new(&run.record)));
+        let samples = readings.each_ref().map(|run| Samples::new(&[run]));
         RunComparison {
+            outcomes: OptionTable::of_pair(["A", "B"], samples.each_ref(), &[]),
             a,
             b,
             labels: labels::distinguish([a, b]),
-            rows: rows::side_by_side(&a.record, &b.record),
+            rows: rows::side_by_side(&readings[0], &readings[1]),
             expectations: expectations(&a.record, &b.record),
             difference,
-            doubts: doubts::distinct([a, b].map(|run| doubts_about_input(&run.record)).iter().flatten()),
+            doubts: distinct([a, b].into_iter().flat_map(|run| doubts_about_input(&run.record))),
         }
     }
 
@@ -109,8 +114,7 @@ impl<'r> RunComparison<'r> {
         };
         let [a, b] = &self.labels;
         let mut text = described("A", a, self.a) + &described("B", b, self.b) + &doubts::lines(&self.doubts) + "\n";
-        let samples = [self.a, self.b].map(|run| Samples::new(&[Readings::new(&Analysis::new(&run.record))]));
-        let outcomes = OptionTable::of_pair(["A", "B"], samples.each_ref(), &[]).grid(false);
+        let outcomes = self.outcomes.grid(false);
         if !outcomes.is_empty() {
             text += &(indented(&outcomes, 2) + "\n");
         }

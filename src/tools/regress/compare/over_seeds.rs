@@ -13,6 +13,7 @@ use clustersim_scenario::Source;
 use clustersim_simulator::engine::plan::Plan;
 use serde_json::{Value, json};
 
+use crate::differences::text::distinct;
 use crate::differences::{self, Differences, samples};
 use crate::doubts;
 use crate::options::{self, OptionTable, Options};
@@ -67,7 +68,7 @@ impl SeedComparison {
         let [was, is] = outcomes.each_ref().map(|outcomes| samples(outcomes));
         let shifts = shifts(&was, &is, 1, &|_| Stated::Nothing);
         let options = Options {
-            heading: String::new(),
+            settings: Vec::new(),
             labels: labels.to_vec(),
             samples: vec![&was, &is],
             are_comparable: &|_, _| true,
@@ -94,7 +95,7 @@ impl SeedComparison {
     }
 
     fn doubts(&self) -> Vec<String> {
-        doubts::distinct(self.outcomes.iter().flatten().flat_map(|outcome| &outcome.doubts))
+        distinct(self.outcomes.iter().flatten().flat_map(|outcome| &outcome.doubts).cloned())
     }
 
     pub fn text(&self, is_verbose: bool) -> String {

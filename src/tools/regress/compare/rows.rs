@@ -1,9 +1,7 @@
 //! The figures of two runs, side by side.
 
-use clustersim_analysis::Analysis;
 use clustersim_analysis::metrics::{self, Better, Metric, Readings, Source, Unit, decimals_for};
 use clustersim_base::Order;
-use clustersim_simulator::engine::record::Record;
 
 use crate::regress::figures::{self, Figure};
 
@@ -18,9 +16,8 @@ pub struct ComparedFigure {
 }
 
 /// The figures of both runs, in the order of A.
-pub fn side_by_side(a: &Record, b: &Record) -> Vec<ComparedFigure> {
-    let [a, b] = [a, b].map(|record| Readings::new(&Analysis::new(record)));
-    let (a, b) = (figures_of(&a, &a), figures_of(&b, &a));
+pub fn side_by_side(a: &Readings, b: &Readings) -> Vec<ComparedFigure> {
+    let (a, b) = (figures_of(a, a), figures_of(b, a));
     let of =
         |figures: &[Figure], name: &str| figures.iter().find(|figure| figure.name == name).map(|figure| figure.value);
     let only_b = b.iter().filter(|figure| of(&a, &figure.name).is_none());
