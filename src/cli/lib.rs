@@ -229,6 +229,10 @@ pub fn command() -> Command {
 }
 
 fn run(words: &[OsString]) -> Outcome {
+    // Each container of a real run starts with this command, and would spend most of that on the grammar.
+    if matches!(words, [_, verb] if verb == "payload") {
+        return real::Payload::default().run();
+    }
     // Laying out the headings takes longer than most commands, and only the help needs them.
     let matches = Arguments::command().try_get_matches_from(words).or_else(|_| command().try_get_matches_from(words));
     let (arguments, matches) = match matches.and_then(|it| Ok((Arguments::from_arg_matches(&it)?, it))) {

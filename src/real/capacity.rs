@@ -59,15 +59,38 @@ fn needs(plan: &Plan) -> Needs {
     }
 }
 
+impl Needs {
+    fn bytes(&self, kind: &RuntimeKind) -> u64 {
+        let a_pod = match kind {
+            RuntimeKind::Process => PAYLOAD_BYTES,
+            RuntimeKind::Docker(_) => PAYLOAD_BYTES + DOCKER_POD_BYTES,
+        };
+        (self.components * COMPONENT_BYTES).saturating_add(self.pods.saturating_mul(a_pod))
+    }
+
+    fn files(&self) -> u64 {
+        (self.components * COMPONENT_FILES + OTHER_FILES).saturating_add(self.pods.saturating_mul(POD_FILES))
+    }
+}
+
+/// The number of pods of a plan, without the further ones of a rollout.
+pub fn pods(plan: &Plan) -> u64 {
+    needs(plan).pods / PODS_AT_ONCE
+}
+
+/// The number of runs of a plan for which this machine has memory and open files.
+pub fn runs_at_once(plan: &Plan, kind: &RuntimeKind) -> io::Result<u64> {
+    let needs = needs(plan);
+    let available = first_number(&std::fs::read_to_string("/proc/meminfo")?, "MemAvailable:") * 1024;
+    Ok((available / needs.bytes(kind).max(1)).min(raise_open_files()? / needs.files()))
+}
+
 /// Returns why this machine can't hold a run of the plan, or `None` if it can. `meminfo` is the
 /// text of `/proc/meminfo`. `open_files` is the number of files that this process may open.
 pub fn lacks(plan: &Plan, kind: &RuntimeKind, meminfo: &str, open_files: u64) -> Option<String> {
-    let Needs { components, pods } = needs(plan);
-    let a_pod = match kind {
-        RuntimeKind::Process => PAYLOAD_BYTES,
-        RuntimeKind::Docker(_) => PAYLOAD_BYTES + DOCKER_POD_BYTES,
-    };
-    let bytes = components * COMPONENT_BYTES + pods.saturating_mul(a_pod);
+    let needs = needs(plan);
+    let Needs { components, pods } = needs;
+    let bytes = needs.bytes(kind);
     let available = first_number(meminfo, "MemAvailable:") * 1024;
     if bytes > available {
         return Some(format!(
@@ -76,10 +99,7 @@ pub fn lacks(plan: &Plan, kind: &RuntimeKind, meminfo: &str, open_files: u64) ->
             available >> 20
         ));
     }
-    let files = components
-        .saturating_mul(COMPONENT_FILES)
-        .saturating_add(pods.saturating_mul(POD_FILES))
-        .saturating_add(OTHER_FILES);
+    let files = needs.files();
     if files > open_files {
         return Some(format!(
             "{components} processes and up to {pods} pods need about {files} open files, and this user may have {open_files} (ulimit -Hn)"

@@ -58,6 +58,15 @@ pub fn root() -> &'static Path {
     Path::new("/sys/fs/cgroup")
 }
 
+/// The reason why [`RunCgroups::make`] has failed.
+pub fn why_unusable() -> &'static str {
+    if nix::unistd::getuid().is_root() {
+        "/sys/fs/cgroup is read-only, or lacks the controllers cpu and memory"
+    } else {
+        "only root may create control groups"
+    }
+}
+
 fn name(block: u8) -> String {
     format!("clustersim-{}-{block}", nix::unistd::getuid())
 }

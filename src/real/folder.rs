@@ -6,7 +6,8 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use nix::unistd::getuid;
+use nix::sys::statfs::{TMPFS_MAGIC, statfs};
+use nix::unistd::{AccessFlags, access, getuid};
 
 use super::addresses::BLOCKS;
 
@@ -17,9 +18,16 @@ pub struct Folder {
     _lock: File,
 }
 
-/// The folder that contains the folders of all runs of this user.
+/// The folder that contains the folders of all runs of this user. etcd needs a disk, and `/tmp` is
+/// memory on Debian 13 and Fedora.
 pub fn home() -> PathBuf {
-    std::env::temp_dir().join(format!("clustersim-{}", getuid()))
+    let (usual, lasting) = (std::env::temp_dir(), PathBuf::from("/var/tmp"));
+    let is_better = is_in_memory(&usual) && !is_in_memory(&lasting) && access(&lasting, AccessFlags::W_OK).is_ok();
+    (if is_better { lasting } else { usual }).join(format!("clustersim-{}", getuid()))
+}
+
+pub fn is_in_memory(path: &Path) -> bool {
+    statfs(path).is_ok_and(|system| system.filesystem_type() == TMPFS_MAGIC)
 }
 
 impl Folder {

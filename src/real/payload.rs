@@ -3,8 +3,8 @@
 //! exits `stops_after` after SIGTERM.
 //!
 //! It reads orders from its standard input: to exit with a code, or to use up its memory until the
-//! kernel kills it. When the input closes, it exits at once. As the sandbox of a pod, it serves no
-//! requests and only waits until the input closes.
+//! kernel kills it. When the input closes, it exits at once. As the sandbox of a pod, it removes
+//! the pod's default route, and then only waits until the input closes.
 
 use std::io::{self, BufRead, Read, Write};
 use std::net::{Ipv4Addr, SocketAddrV4, TcpListener, TcpStream};
@@ -74,7 +74,11 @@ pub fn run() -> io::Result<()> {
     }
     let mut line = String::new();
     io::stdin().lock().read_line(&mut line)?;
-    if line == SANDBOX {
+    // Outside a container, the routes are those of the host.
+    if line == SANDBOX && getpid().as_raw() == 1 {
+        super::docker::routes::remove_default()?;
+        io::stdout().write_all(RUNNING.as_bytes())?;
+        io::stdout().flush()?;
         follow_orders();
     }
     let behaviour: PayloadBehaviour = serde_json::from_str(&line)?;

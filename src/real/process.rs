@@ -86,8 +86,8 @@ pub struct ProcessRuntime {
     started: u64,
     specs: Specs,
     groups: Option<RunCgroups>,
-    /// Whether the user has been warned that containers run without their limits.
-    warned: bool,
+    /// The reason why a container has run without its limits.
+    without_limits: Option<String>,
 }
 
 impl ProcessRuntime {
@@ -114,7 +114,7 @@ impl ProcessRuntime {
             containers: BTreeMap::new(),
             next_address: BTreeMap::new(),
             started: 0,
-            warned: false,
+            without_limits: None,
         }
     }
 
@@ -179,16 +179,14 @@ impl ProcessRuntime {
         );
         self.started += 1;
         let limits = self.specs.limits(&sandbox.identity, id.index);
-        let limited = self.groups.as_ref().filter(|_| limits != CgroupLimits::default());
-        let group = limited.and_then(|groups| {
-            let made = groups.group(&self.started.to_string(), limits);
-            if let Err(error) = &made
-                && !std::mem::replace(&mut self.warned, true)
-            {
-                eprintln!("warning: a container runs without its limits: {error}");
+        let mut group = None;
+        if limits != CgroupLimits::default() {
+            match self.groups.as_ref().map(|groups| groups.group(&self.started.to_string(), limits)) {
+                Some(Ok(made)) => group = Some(made),
+                Some(Err(error)) => self.without_limits = Some(error.to_string()),
+                None => self.without_limits = Some(cgroup::why_unusable().to_owned()),
             }
-            made.ok()
-        });
+        }
         let mut child = children::command(&self.program, "payload")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -417,6 +415,10 @@ impl Runtime for ProcessRuntime {
                 let _ = writeln!(orders, "{order}");
             }
         }
+    }
+
+    fn shortcomings(&self) -> Vec<String> {
+        Vec::from_iter(self.without_limits.iter().map(|why| format!("{}: {why}", runtime::WITHOUT_LIMITS)))
     }
 
     fn stats(&mut self) -> Vec<ContainerStats> {

@@ -27,6 +27,9 @@ use super::cgroup::CgroupLimits;
 use super::clock::MonotonicClock;
 use super::payload::PayloadBehaviour;
 
+/// The beginning of the shortcoming of a runtime that can't apply the manifest's limits.
+pub const WITHOUT_LIMITS: &str = "containers ran without their limits for CPU and memory";
+
 /// The container runtime that a run uses.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub enum RuntimeKind {
@@ -202,6 +205,9 @@ pub trait Runtime {
     /// names, or all. A payload receives `order`, which is [`super::payload::exit_order`] or
     /// [`super::payload::EXHAUST`]. Any other program is killed.
     fn crash(&mut self, namespace: &Name, workload: &Name, count: Option<u64>, order: &str, cause: Cause);
+
+    /// What the runtime could not do so far, as sentences for the user.
+    fn shortcomings(&self) -> Vec<String>;
 
     /// Returns the resource usage of the running containers, sorted by container id. A container
     /// that ends in the meantime is omitted.

@@ -29,7 +29,7 @@ use super::clock::{MonotonicClock, monotonic};
 use super::control::{Cut, Effort, FromChild, Lag, Setup, SlowLink, ToChild};
 use super::docker::DockerRuntime;
 use super::docker::engine::{DockerEngine, Labels};
-use super::folder::Folder;
+use super::folder::{self, Folder};
 use super::merge::merge_facts;
 use super::network::{self, KernelNetwork, LinkMeans};
 use super::process::ProcessRuntime;
@@ -72,6 +72,8 @@ pub struct RealOutcome {
     pub links: LinkMeans,
     /// The resource usage of the containers that were running at the end of the run.
     pub stats: Vec<ContainerStats>,
+    /// What this host could not do. The results are valid, but rest on that.
+    pub shortcomings: Vec<String>,
     /// Problems with the run itself, for example a crashed process. If there are any, the results
     /// are invalid.
     pub troubles: Vec<String>,
@@ -662,7 +664,13 @@ impl Supervisor {
         let (lags, links, stats) =
             (std::mem::take(&mut self.lags), self.means.clone(), std::mem::take(&mut self.stats));
         let efforts = std::mem::take(&mut self.efforts);
-        RealOutcome { record, lags, efforts, links, stats, troubles: std::mem::take(&mut self.troubles) }
+        let mut shortcomings = self.runtime.shortcomings();
+        if folder::is_in_memory(&self.folder) {
+            shortcomings.push(
+                "etcd's log was in memory, so its syncs took no time: set TMPDIR to a folder on a disk".to_owned(),
+            );
+        }
+        RealOutcome { record, lags, efforts, links, stats, shortcomings, troubles: std::mem::take(&mut self.troubles) }
     }
 }
 

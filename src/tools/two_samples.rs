@@ -14,7 +14,7 @@ pub enum Ruling {
     /// More runs are needed.
     Inconclusive,
     Refuted,
-    /// The phase is shorter than the noise of the host.
+    /// The phase, or its difference in the start of containers, is below the noise of the host.
     NotMeasurable,
     /// Chance alone explains the difference, and exceeds the tolerance in so few runs.
     WithinChance,

@@ -301,6 +301,32 @@ fn docker_containers_start_restart_after_a_crash_and_are_removed_at_the_end() {
     assert!(!left.blocks().contains(&block), "{left:?}");
 }
 
+#[test]
+#[ignore = "docker-engine: needs a Docker Engine"]
+fn containers_have_no_default_route() {
+    let _alone = alone();
+    let mut run = Command::new(env!("CARGO_BIN_EXE_sim"))
+        .args(["real", "validate-smoke", "--runtime=docker", "--set=workload[0].manifest.spec.replicas=1"])
+        .stdout(Stdio::null())
+        .spawn()
+        .expect("sim starts");
+    let mut tables = Vec::new();
+    // The second payload is the pod's own container, which starts after its sandbox.
+    while tables.len() < 2 && run.try_wait().expect("the run is a child").is_none() {
+        wait(Duration::from_millis(500));
+        let processes = std::fs::read_dir("/proc").expect("a Linux").flatten().map(|entry| entry.path());
+        let payloads =
+            processes.filter(|it| std::fs::read(it.join("cmdline")).is_ok_and(|it| it == b"/sim\0payload\0"));
+        tables = payloads.filter_map(|process| std::fs::read_to_string(process.join("net/route")).ok()).collect();
+    }
+    assert!(run.wait().expect("the run ends").success());
+    assert_eq!(tables.len(), 2);
+    for table in tables {
+        let destinations = Vec::from_iter(table.lines().skip(1).filter_map(|line| line.split('\t').nth(1)));
+        assert!(matches!(destinations[..], [bridge] if bridge != "00000000"), "{table}");
+    }
+}
+
 /// The block of addresses that a run used, from one of its journals.
 fn block_of_journal(journal: &Path) -> u8 {
     match JournalReader::open(journal).expect("a journal").read().expect("a line") {

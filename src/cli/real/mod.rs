@@ -32,9 +32,9 @@ enum Links {
 /// for each container. Everything stays on this machine.
 ///
 /// The command compares what the scenario asks, such as the duration of a drain, and the phase
-/// before each other milestone. A milestone is refuted if the 99 % confidence interval of the
-/// difference lies outside the tolerance, and inconclusive if the interval is too wide or the
-/// machine is busy. A phase below the machine's noise is not measurable.
+/// before each other milestone. A milestone is refuted if nearly all of about 14 runs differ by
+/// more than the tolerance. For a right prediction, that happens to any milestone in at most 1 of
+/// 100 tries. It is inconclusive if the runs vary too much, or if the machine is busy.
 ///
 /// With --kubeconfig, it deploys the workloads to a new namespace of that cluster, with a test
 /// server as their program. It imports the cluster, saves a prediction, and then plays the steps
@@ -45,23 +45,23 @@ Exit status: 0 the prediction is confirmed; 1 a milestone is refuted or inconclu
 scenario can only be simulated; 3 this machine can't run it.
 
 Examples:
-  sim validate validate-node-crash --out validation
+  sim validate validate-node-crash
   sim validate rolling-update --kubeconfig test.yaml --context kind-test \\
       --load-image 'kind load image-archive --name test $ARCHIVE'")]
 pub struct Validate {
     /// A scenario file, the name of a shipped scenario, or the folder of a run.
     #[arg(required_unless_present = "clean")]
     scenario: Option<String>,
-    /// The number of real runs. Each takes as long as the scenario. Default: 5, and more while a
-    /// milestone is inconclusive, within 20 minutes. With --kubeconfig, the default is 1.
+    /// The number of real runs. Each takes as long as the scenario, but they overlap. Default: 5,
+    /// and more while a milestone is inconclusive, within 20 minutes. With --kubeconfig, it is 1.
     #[arg(long, value_name = "N", value_parser = from_one(), default_value_if("kubeconfig", IsPresent, "1"))]
     repeat: Option<usize>,
     /// The number of simulated runs. With --kubeconfig, the default is 20.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = from_one())]
     #[arg(default_value_if("kubeconfig", IsPresent, "20"))]
     seeds: usize,
-    /// How to run the containers: with Docker (at DOCKER_HOST or its usual socket), or as one
-    /// process group per container. `auto` uses Docker if it answers.
+    /// How to run the containers: with Docker or Podman (at DOCKER_HOST, in the current context or
+    /// at a usual socket), or as one process group each. `auto` uses an engine if it answers.
     #[arg(long, value_parser = RUNTIMES, default_value = "auto")]
     runtime: String,
     /// How to cut and delay network links: in the kernel (network namespaces, veth and netem; needs
@@ -85,10 +85,16 @@ pub struct Validate {
     set: Vec<String>,
     #[command(flatten)]
     exact: super::exact::Exactness,
-    /// The folder to write validation.csv, validation.json, validation.png and the journals of the
-    /// last run to. Default: write nothing, or with --kubeconfig output/NAME-validation.
+    /// The folder to write validation.csv, validation.json, validation.png and the profile to. A
+    /// folder that you name also gets the journals of the last run. Default: output/NAME-validation.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+    /// Write no files.
+    #[arg(long, conflicts_with_all = ["out", "kubeconfig", "clean"])]
+    no_output: bool,
+    /// Print the table of all milestones.
+    #[arg(long, short, conflicts_with_all = ["json", "clean"])]
+    verbose: bool,
     /// Only remove what interrupted runs have left behind, on this machine or with --kubeconfig in
     /// that cluster.
     #[arg(long, conflicts_with = "scenario")]
@@ -136,7 +142,7 @@ struct ClusterFlags {
 /// creates, starts, probes, stops and removes containers, one at a time and then 2, 4, 8 and 16 at
 /// once. It also measures disk syncs, the loopback network, process starts, timer delays and, with
 /// Docker, the unpacking of an image. A small cluster then shows the CPU time of the components,
-/// and the noise. This takes about three minutes with Docker, and half a minute without.
+/// and the noise. This takes about four minutes with Docker, and less than one without.
 #[derive(Args)]
 #[command(after_help = "\
 Exit status: 0 the profile is written; 2 the command line is wrong; 3 this machine can't be measured, or the file \
@@ -146,8 +152,8 @@ Examples:
   sim calibrate --runtime process
   sim run node-failure --set profile=output/profiles/this-host.json")]
 pub struct Calibrate {
-    /// How to run the containers: with Docker (at DOCKER_HOST or its usual socket), or as one
-    /// process group per container. `auto` uses Docker if it answers.
+    /// How to run the containers: with Docker or Podman (at DOCKER_HOST, in the current context or
+    /// at a usual socket), or as one process group each. `auto` uses an engine if it answers.
     #[arg(long, value_parser = RUNTIMES, default_value = "auto")]
     runtime: String,
     /// Take only a few samples, to test the command. The profile is not accurate.
@@ -201,7 +207,7 @@ pub struct Real {
 pub struct Role {}
 
 /// Run as a container of a real run. Its behaviour comes on standard input.
-#[derive(Args)]
+#[derive(Args, Default)]
 pub struct Payload {
     /// In a pod of a real cluster: its role as JSON, instead of the input.
     role: Option<String>,

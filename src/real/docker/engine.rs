@@ -35,6 +35,14 @@ pub struct DockerEngine {
     pub version: String,
 }
 
+pub(super) struct Features {
+    /// Whether the engine can limit and pause containers. Without root, it needs control groups of
+    /// version 2 that systemd delegates.
+    pub has_cgroups: bool,
+    /// See [`super::relay`].
+    pub needs_relays: bool,
+}
+
 /// The labels of everything that a run creates.
 #[derive(Clone, Debug)]
 pub struct Labels {
@@ -119,6 +127,16 @@ impl DockerEngine {
         }
     }
 
+    pub(super) fn features(&self) -> io::Result<Features> {
+        let info = self.docker.get("/info", &[]).map_err(|error| failed("cannot read the engine's features", error))?;
+        // Rootless Podman reports the features of the kernel, which it may not use with version 1.
+        let is_forbidden = info["Rootless"] == true && info["CgroupVersion"] == "1";
+        Ok(Features {
+            has_cgroups: info["MemoryLimit"] == true && !is_forbidden,
+            needs_relays: elements(&info["SecurityOptions"]).any(|option| option == "name=rootless"),
+        })
+    }
+
     /// Returns everything that runs of this user on this machine have created. With `run`, returns
     /// only what that run has created.
     pub fn ours(&self, run: Option<&str>) -> io::Result<Leftovers> {
@@ -132,8 +150,8 @@ impl DockerEngine {
             let mut found = Vec::new();
             for one in elements(&listed) {
                 let block = one["Labels"][BLOCK].as_str().and_then(|block| block.parse().ok()).unwrap_or_default();
-                // Only images have tags.
-                let tags: Vec<&Value> = elements(&one["RepoTags"]).collect();
+                // Only images have tags. Older engines list a placeholder for an image without one.
+                let tags: Vec<&Value> = elements(&one["RepoTags"]).filter(|tag| *tag != "<none>:<none>").collect();
                 let names = if tags.is_empty() { vec![&one["Id"]] } else { tags };
                 found.extend(names.into_iter().filter_map(|name| Some((name.as_str()?.to_owned(), block))));
             }
@@ -189,7 +207,9 @@ impl DockerEngine {
             "Name": name,
             "Driver": "bridge",
             "Labels": Value::from_iter(labels.all()),
-            // Containers of the run must not reach other machines.
+            // Containers of the run must not reach other machines. Podman ignores the second
+            // option.
+            "EnableIPv6": false,
             "Options": { "com.docker.network.bridge.enable_ip_masquerade": "false" },
         });
         let made = self.docker.call("POST", "/networks/create", &[], Body::Json(request));
@@ -199,9 +219,13 @@ impl DockerEngine {
     /// Creates the payload's image from a tar of its root folder.
     pub fn load(&self, name: &str, tag: &str, rootfs: &[u8], labels: &Labels) -> io::Result<()> {
         let mut changes = labels.all().map(|(key, value)| format!("LABEL {key}={value}")).to_vec();
-        changes.push(format!("ENV LD_LIBRARY_PATH={}", super::image::LIBRARIES));
+        for (name, value) in [("LD_LIBRARY_PATH", super::image::LIBRARIES), crate::children::SMALL_PAGES] {
+            changes.push(format!("ENV {name}={value}"));
+        }
         changes.push(format!("ENTRYPOINT [\"{}\",\"payload\"]", super::image::PROGRAM));
-        let mut query = vec![("fromSrc", "-"), ("repo", name), ("tag", tag)];
+        // Podman 4 ignores the parameter `tag`.
+        let reference = format!("{name}:{tag}");
+        let mut query = vec![("fromSrc", "-"), ("repo", &reference)];
         query.extend(changes.iter().map(|change| ("changes", change.as_str())));
         let loaded = self.docker.stream("POST", "/images/create", &query, Body::Tar(rootfs), &mut drop);
         loaded.map_err(|error| failed("cannot create the payload's image", error))

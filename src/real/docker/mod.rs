@@ -1,7 +1,7 @@
 //! The `docker` runtime, which uses the Docker Engine API. A pod consists of a sandbox container
 //! and the pod's own containers. The sandbox has a network namespace on the run's bridge. It
 //! publishes the pod's ports on the pod's address in 127.0.0.0/8. The other containers join its
-//! namespace.
+//! namespace, which has no default route ([`routes`]).
 //!
 //! A container with the image `payload` runs the payload from an [`image`] that contains this
 //! program. Any other image is used as it is, and is pulled if it is missing. CPU and memory limits
@@ -27,6 +27,9 @@ mod client;
 pub mod engine;
 pub mod image;
 mod probe;
+mod relay;
+pub(crate) mod routes;
+mod sandboxes;
 mod stats;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,10 +41,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Incarnation, Name, Stream, Time};
 use clustersim_objects::Uid;
-use clustersim_objects::pod::{Container as Spec, PodIp, PodSpec};
+use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::NodeId;
 use clustersim_protocol::wire::container::{
-    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, NewContainer, PodIdentity, RuntimeError, SandboxInfo,
+    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, NewContainer, RuntimeError, SandboxInfo,
 };
 use clustersim_simulator::engine::plan::{Images, Plan};
 use clustersim_simulator::models::container_engine::KILLED;
@@ -49,12 +52,12 @@ use clustersim_simulator::models::workload::Workloads;
 use serde_json::{Map, Value, json};
 
 use self::client::{Body, DockerClient, Error};
-use self::engine::{CONTAINERS, DockerEngine, Labels, RUN, elements};
-use self::probe::network_probe;
-use super::addresses::{Addresses, HEALTH_PORT, SERVICE_PORT};
-use super::cgroup::PERIOD_MICROS;
+use self::engine::{CONTAINERS, DockerEngine, Features, Labels, RUN, elements};
+use self::relay::Relay;
+use super::addresses::Addresses;
+use super::cgroup::{CgroupLimits, PERIOD_MICROS};
 use super::clock::MonotonicClock;
-use super::payload::{PAYLOAD, SANDBOX};
+use super::payload::{EXHAUST, PAYLOAD};
 use super::runtime::{self, Answer, ContainerStats, Notices, Runtime, RuntimeNotice, Specs};
 use super::threads;
 
@@ -64,6 +67,9 @@ const REPOSITORY: &str = "clustersim-payload";
 /// requests need and far less than a machine supports.
 const PIDS_MAX: i64 = 512;
 
+const ONLY_MAIN_PROCESS: &str =
+    "a freeze stopped only the main process of each container: the engine has no control groups";
+
 struct Sandbox {
     node: NodeId,
     info: SandboxInfo,
@@ -71,6 +77,7 @@ struct Sandbox {
     name: String,
     /// The standard input of a running sandbox, which exits when this is dropped.
     input: Option<Arc<UnixStream>>,
+    relays: Vec<Relay>,
 }
 
 struct Container {
@@ -103,12 +110,15 @@ struct State {
     workloads: Workloads,
     service_times: Stream,
     made: u64,
+    shortcomings: BTreeSet<String>,
+    has_refused: bool,
     over: bool,
 }
 
 /// State that all tasks share.
 struct Shared {
     docker: DockerClient,
+    features: Features,
     labels: Labels,
     addresses: Addresses,
     images: Images,
@@ -158,10 +168,13 @@ impl DockerRuntime {
             workloads: Workloads::new(seed, plan.behaviours.clone()),
             service_times: seed.stream("requests served"),
             made: 0,
+            shortcomings: BTreeSet::new(),
+            has_refused: false,
             over: false,
         };
         let shared = Arc::new(Shared {
             docker: engine.docker.clone(),
+            features: engine.features()?,
             labels: labels.clone(),
             addresses,
             images: plan.images.clone(),
@@ -173,6 +186,7 @@ impl DockerRuntime {
         let maps = std::fs::read_to_string("/proc/self/maps")?;
         runtime.engine.load(REPOSITORY, &labels.run, &image::rootfs(program, &maps)?, &labels)?;
         runtime.engine.make_network(&runtime.shared.network(), &labels)?;
+        runtime.shared.flush_image();
         runtime.task(|shared| shared.watch_memory());
         Ok(runtime)
     }
@@ -205,6 +219,15 @@ impl Shared {
         let mut state = self.lock();
         state.made += 1;
         format!("clustersim-{}-{}-{what}", self.labels.run, state.made)
+    }
+
+    /// The first container of a new image waits until that is written to disk. This keeps the wait
+    /// out of the run. If it fails, the first pod reports the reason.
+    fn flush_image(&self) {
+        let name = self.name("first");
+        if self.make(&name, &self.image(), json!({ "NetworkMode": "none" })).is_ok() {
+            self.remove(&name);
+        }
     }
 
     /// Records the containers in which the kernel kills a process because of the memory limit.
@@ -287,7 +310,9 @@ impl Shared {
         let ours = image == self.image();
         host["RestartPolicy"] = json!({ "Name": "no" });
         host["LogConfig"] = json!({ "Type": "none" });
-        host["PidsLimit"] = json!(ours.then_some(PIDS_MAX));
+        // The payload must be process 1, even if the engine adds an init process by default.
+        host["Init"] = json!(false);
+        host["PidsLimit"] = json!((ours && self.features.has_cgroups).then_some(PIDS_MAX));
         let exposed = |ports: &Map<String, Value>| Value::from_iter(ports.keys().map(|port| (port, json!({}))));
         let body = json!({
             "Image": image,
@@ -300,13 +325,26 @@ impl Shared {
             "HostConfig": host,
         });
         let made = self.docker.call("POST", "/containers/create", &[("name", name)], Body::Json(body));
-        made.map(drop).map_err(|_| RuntimeError::Engine)
+        made.map(drop).map_err(|error| self.refused(name, "create", &error))
+    }
+
+    /// Keeps the engine's first reason. The kubelet only learns that the request has failed.
+    fn refused(&self, name: &str, action: &str, error: &Error) -> RuntimeError {
+        let mut state = self.lock();
+        // A fault or a deletion may have removed the container meanwhile.
+        let mut names = state.sandboxes.values().map(|it| &it.name).chain(state.containers.values().map(|it| &it.name));
+        let is_gone = !names.any(|known| known == name) && action != "create";
+        if !is_gone && !std::mem::replace(&mut state.has_refused, true) {
+            state.shortcomings.insert(format!("the engine could not {action} a container: {error}"));
+        }
+        RuntimeError::Engine
     }
 
     /// Asks Docker to `start`, `stop`, `kill`, `pause` or `unpause` a container.
     fn act(&self, name: &str, action: &str, query: &[(&str, &str)]) -> Result<(), RuntimeError> {
         let done = self.docker.call("POST", &format!("/containers/{name}/{action}"), query, Body::Empty);
-        done.map(drop).map_err(|_| RuntimeError::Engine)
+        done.map(drop)
+            .map_err(|error| if action == "start" { self.refused(name, action, &error) } else { RuntimeError::Engine })
     }
 
     fn remove(&self, name: &str) {
@@ -321,94 +359,11 @@ impl Shared {
 
     /// Starts a container and writes `first` to its standard input, which is returned.
     fn start_attached(&self, name: &str, first: &str) -> Result<Arc<UnixStream>, RuntimeError> {
-        let input = self.docker.attach(name).map_err(|_| RuntimeError::Engine)?;
+        let input = self.docker.attach(name).map_err(|error| self.refused(name, "attach to", &error))?;
         self.act(name, "start", &[])?;
         // If this fails, the container has already exited.
         let _ = (&*input).write_all(first.as_bytes());
         Ok(input)
-    }
-
-    /// Returns the ports that a pod publishes: the health port of each container, and the service
-    /// port of the first container that has one. Init containers don't serve requests.
-    fn ports(&self, spec: Option<&PodSpec>, ip: PodIp) -> BTreeMap<String, Vec<Value>> {
-        let mut ports: BTreeMap<String, Vec<Value>> = BTreeMap::new();
-        let mut publish = |inside: u16, outside: u16| {
-            let binding = json!({ "HostIp": ip.to_string(), "HostPort": outside.to_string() });
-            ports.entry(format!("{inside}/tcp")).or_default().push(binding);
-        };
-        let initial = spec.map_or(0, |spec| spec.init_containers.len());
-        let mut served = false;
-        let mut serves = |index: usize| index >= initial && !std::mem::replace(&mut served, true);
-        for (index, container) in spec.into_iter().flat_map(containers).enumerate() {
-            let health = HEALTH_PORT + index as u16;
-            if is_payload(&container.image) {
-                publish(health, health);
-                if serves(index) {
-                    publish(SERVICE_PORT, SERVICE_PORT);
-                }
-                continue;
-            }
-            if let Some(port) = container.ports.first().filter(|_| serves(index)) {
-                publish(port.container_port, SERVICE_PORT);
-            }
-            if let Some((port, _)) = network_probe(container) {
-                publish(port, health);
-            }
-        }
-        ports
-    }
-
-    fn run_sandbox(&self, node: NodeId, pod: &Uid, identity: PodIdentity) -> Result<PodIp, RuntimeError> {
-        let spec = self.specs.get(&identity);
-        let name = self.name("pod");
-        let ip = {
-            let mut state = self.lock();
-            if let Some(present) = state.sandboxes.get(pod) {
-                return Ok(present.info.ip);
-            }
-            let State { next_address, sandboxes, .. } = &mut *state;
-            let used = |ip: PodIp| sandboxes.values().any(|sandbox| sandbox.info.ip == ip);
-            let ip =
-                self.addresses.free(node, next_address.entry(node).or_default(), used).ok_or(RuntimeError::Engine)?;
-            let info = SandboxInfo { pod: pod.clone(), identity, ip };
-            state.sandboxes.insert(pod.clone(), Sandbox { node, info, name: name.clone(), input: None });
-            ip
-        };
-        let host = json!({ "NetworkMode": self.network(), "PortBindings": self.ports(spec.as_deref(), ip) });
-        let started = self.make(&name, &self.image(), host).and_then(|()| self.start_attached(&name, SANDBOX));
-        let mut state = self.lock();
-        // The pod may have been stopped in the meantime, or its node may have lost power.
-        if let Some(sandbox) = state.sandboxes.get_mut(pod).filter(|sandbox| sandbox.name == name) {
-            if let Ok(input) = started {
-                sandbox.input = Some(input);
-                return Ok(ip);
-            }
-            state.sandboxes.remove(pod);
-        }
-        drop(state);
-        self.remove(&name);
-        Err(RuntimeError::Engine)
-    }
-
-    fn stop_sandbox(&self, pod: &Uid) {
-        let (running, dead, sandbox) = {
-            let mut state = self.lock();
-            let of = |state: &State, runs: bool| -> Vec<(ContainerId, String)> {
-                let those = state.containers.iter().filter(|(id, one)| id.pod == *pod && one.runs() == runs);
-                those.map(|(id, one)| (id.clone(), one.name.clone())).collect()
-            };
-            (of(&state, true), of(&state, false), state.sandboxes.remove(pod))
-        };
-        for (id, name) in &running {
-            self.kill(name);
-            self.report_exit(id, name);
-        }
-        for (_, name) in running.iter().chain(&dead) {
-            self.remove(name);
-        }
-        if let Some(sandbox) = sandbox {
-            self.remove(&sandbox.name);
-        }
     }
 
     fn create(
@@ -420,7 +375,7 @@ impl Shared {
         init: bool,
     ) -> Result<(), RuntimeError> {
         let name = self.name(&format!("container-{}-{}", id.index, id.attempt));
-        let (holder, limits, older) = {
+        let (holder, mut limits, older) = {
             let mut state = self.lock();
             let sandbox = state.sandboxes.get(&id.pod).ok_or(RuntimeError::Engine)?;
             let (holder, limits) = (sandbox.name.clone(), self.specs.limits(&sandbox.info.identity, id.index));
@@ -434,6 +389,9 @@ impl Shared {
         };
         for name in older {
             self.remove(&name);
+        }
+        if !self.features.has_cgroups && std::mem::take(&mut limits) != CgroupLimits::default() {
+            self.lock().shortcomings.insert(format!("{}: the engine has no control groups", runtime::WITHOUT_LIMITS));
         }
         let host = json!({
             "NetworkMode": format!("container:{holder}"),
@@ -551,11 +509,6 @@ impl Shared {
     }
 }
 
-/// Returns the containers of a pod in the order of their indexes: init containers first.
-fn containers(spec: &PodSpec) -> impl Iterator<Item = &Spec> {
-    spec.init_containers.iter().chain(&spec.containers)
-}
-
 impl Runtime for DockerRuntime {
     fn set_clock(&mut self, clock: MonotonicClock) {
         self.shared.lock().clock = clock;
@@ -659,7 +612,12 @@ impl Runtime for DockerRuntime {
         for name in names {
             self.task(move |shared| {
                 // This fails if the container has exited in the meantime, which is harmless.
-                let _ = shared.act(&name, if frozen { "pause" } else { "unpause" }, &[]);
+                let _ = if shared.features.has_cgroups {
+                    shared.act(&name, if frozen { "pause" } else { "unpause" }, &[])
+                } else {
+                    shared.lock().shortcomings.insert(ONLY_MAIN_PROCESS.to_owned());
+                    shared.act(&name, "kill", &[("signal", if frozen { "STOP" } else { "CONT" })])
+                };
             });
         }
     }
@@ -679,7 +637,9 @@ impl Runtime for DockerRuntime {
         for id in crashing {
             let Some(container) = containers.get_mut(&id) else { continue };
             container.cause = cause;
-            match &container.orders {
+            // Without a memory limit, nothing would stop the payload.
+            let can_follow = order != EXHAUST || self.shared.features.has_cgroups;
+            match container.orders.as_ref().filter(|_| can_follow) {
                 // This fails if the container has exited in the meantime, which is harmless.
                 Some(orders) => drop((&**orders).write_all(format!("{order}\n").as_bytes())),
                 None => killed.push(container.name.clone()),
@@ -689,6 +649,10 @@ impl Runtime for DockerRuntime {
         for name in killed {
             self.task(move |shared| shared.kill(&name));
         }
+    }
+
+    fn shortcomings(&self) -> Vec<String> {
+        self.shared.lock().shortcomings.iter().cloned().collect()
     }
 
     fn stats(&mut self) -> Vec<ContainerStats> {

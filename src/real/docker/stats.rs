@@ -18,6 +18,10 @@ impl DockerRuntime {
     /// Otherwise Docker would wait a second to take another one for comparison. A container is
     /// omitted if it has ended in the meantime, or if Docker takes too long.
     pub(super) fn ask_stats(&self) -> Vec<ContainerStats> {
+        // Without control groups, an engine reports the usage of the whole host.
+        if !self.shared.features.has_cgroups {
+            return Vec::new();
+        }
         let running: Vec<(ContainerId, String)> = {
             let state = self.shared.lock();
             state

@@ -7,6 +7,10 @@
 //! operation begins or ends. The oldest operation of a verb may be faster than the others, so that
 //! simultaneous ones end as far apart as they did in the measurement.
 //!
+//! The start of a pod has three operations. If whole starts were measured, only the pod that is
+//! furthest ahead is faster. The best times of three separate measurements would add up to a start
+//! that no real pod achieves.
+//!
 //! Not modelled: operations with different verbs may slow each other down differently.
 //!
 //! Invariant: an operation that runs alone takes exactly its length.
@@ -17,7 +21,7 @@ use clustersim_protocol::wire::MachineId;
 use super::shared_cores::HostCpu;
 
 /// The operations of a daemon that take time.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Verb {
     Sandbox,
     Create,
@@ -29,6 +33,10 @@ pub enum Verb {
 
 impl Verb {
     pub const ALL: [Verb; 5] = [Verb::Sandbox, Verb::Create, Verb::Start, Verb::Stop, Verb::Remove];
+
+    pub fn starts_a_pod(self) -> bool {
+        matches!(self, Verb::Sandbox | Verb::Create | Verb::Start)
+    }
 }
 
 /// The slowdown of each verb by the number of operations in progress: (number, thousandths of the
@@ -42,6 +50,8 @@ pub struct Sharing {
     /// The slowdowns of the first and of the last to end, among operations that begin together.
     pub first: Slowdowns,
     pub last: Slowdowns,
+    /// Whether the verbs that start a pod have the slowdowns of whole starts.
+    pub has_whole_starts: bool,
     /// `None` if the profile has no CPU times.
     pub cpu: Option<HostCpu>,
 }
@@ -118,9 +128,11 @@ impl SharedDaemon {
     /// The present slowdown of each operation, in thousandths.
     fn slowdowns(&self) -> Vec<u64> {
         let mut has_older = [false; Verb::ALL.len()];
+        let furthest = self.pieces.iter().map(|piece| piece.verb).filter(|verb| verb.starts_a_pod()).max();
         let mut all = Vec::new();
         for Piece { verb, .. } in &self.pieces {
-            if std::mem::replace(&mut has_older[*verb as usize], true) {
+            let is_behind = self.sharing.has_whole_starts && verb.starts_a_pod() && Some(*verb) != furthest;
+            if std::mem::replace(&mut has_older[*verb as usize], true) || is_behind {
                 all.push(self.sharing.milli_behind(*verb, self.under_way()));
             } else {
                 all.push(self.sharing.first.milli(*verb, self.under_way()));
@@ -183,8 +195,33 @@ mod tests {
         assert!(ends[0] == (0, 160) && ends[3].1.abs_diff(300) <= 1, "{ends:?}");
     }
 
+    #[test]
+    fn the_first_and_the_last_pod_start_when_the_measured_ones_did() {
+        let of_all_verbs = |steps: &[(u64, u64)]| Slowdowns(Verb::ALL.map(|_| steps.to_vec()));
+        let first = of_all_verbs(&[(1, 1000), (2, 1200), (4, 1600)]);
+        let mut daemon =
+            SharedDaemon::new(Sharing { first, last: of_all_verbs(&LAST), has_whole_starts: true, cpu: None });
+        let operations = [(Verb::Sandbox, 60), (Verb::Create, 10), (Verb::Start, 30)];
+        let mut done = Vec::from_iter((0..4).map(|pod| (MachineId(pod), 0)));
+        let (mut now, mut started) = (Time::ZERO, Vec::new());
+        while now < Time::NEVER {
+            for (pod, finished) in done {
+                match operations.get(finished as usize) {
+                    Some((verb, millis)) => {
+                        daemon.request(now, pod, finished + 1, *verb, Duration::from_millis(*millis))
+                    }
+                    None => started.push(now.nanos() / 1_000_000),
+                }
+            }
+            now = daemon.deadline();
+            done = if now < Time::NEVER { daemon.wake(now) } else { Vec::new() };
+        }
+        assert!(started[0] == 160 && started[3].abs_diff(300) <= 1, "{started:?}");
+    }
+
     fn ends_with(first: &[(u64, u64)], requests: &[(u64, u64)]) -> Vec<(u64, u64)> {
-        let mut daemon = SharedDaemon::new(Sharing { first: of_starts(first), last: of_starts(&LAST), cpu: None });
+        let mut daemon =
+            SharedDaemon::new(Sharing { first: of_starts(first), last: of_starts(&LAST), ..Sharing::default() });
         let (mut ended, mut due) = (Vec::new(), requests.iter().enumerate().peekable());
         while let Some(next) =
             due.peek().map(|(_, (at, _))| Time::from_millis(*at)).into_iter().chain([daemon.deadline()]).min()

@@ -6,6 +6,7 @@
 use clustersim_base::Duration;
 use clustersim_base::maths::sqrt;
 use clustersim_base::ranks::median;
+use clustersim_simulator::engine::plan::profile::noise_of;
 
 use super::MilestoneResults;
 use super::milestones::{MilestoneRank, MilestoneUnit};
@@ -15,6 +16,8 @@ use crate::two_samples::{Ruling, mostly};
 const DEVIATIONS: f64 = 2.576;
 /// Fewer pairs could agree by accident.
 const LEAST_PAIRS: usize = 4;
+/// A larger noise is that of the container runtime, and does not excuse an election, for example.
+const MOST_NOISE_WITHOUT_STARTS: Duration = Duration::from_millis(200);
 
 /// The values between which the median of `runs` draws lies in about 99 of 100 cases. Wilson's
 /// interval gives their ranks.
@@ -39,6 +42,7 @@ pub fn revise(row: &mut MilestoneResults, counts: (usize, usize), noise: Duratio
     if mostly(row.predicted.len(), counts.0) && mostly(row.measured.len(), counts.1) {
         revise_values(row);
         let longer = median(&row.predicted).max(median(&row.measured));
+        let noise = if row.milestone.has_starts { noise } else { noise.min(MOST_NOISE_WITHOUT_STARTS) };
         if row.milestone.unit == MilestoneUnit::Time && Duration::from_micros(longer) < noise {
             row.comparison.verdict = Ruling::NotMeasurable;
         }
@@ -50,6 +54,17 @@ pub fn revise(row: &mut MilestoneResults, counts: (usize, usize), noise: Duratio
     } else if row.comparison.verdict == Ruling::Inconclusive && is_reached_by_chance(row, counts) {
         row.comparison.verdict = Ruling::WithinChance;
     }
+}
+
+/// Whether the medians differ by less than the start of containers varies on this host, in the
+/// profile or in the real runs. The profile has only a few starts, so the prediction itself may be
+/// that far off, in all seeds alike. No noise explains a difference of half the prediction.
+pub fn differs_by_noise(row: &MilestoneResults, counts: (usize, usize), noise: Duration) -> bool {
+    let is_reached = mostly(row.predicted.len(), counts.0) && row.measured.len() == counts.1;
+    let difference = Duration::from_micros(median(&row.predicted).abs_diff(median(&row.measured)));
+    let of_runs = noise_of(&Vec::from_iter(row.measured.iter().map(|micros| micros.saturating_mul(1000))));
+    let most = Duration::from_micros(median(&row.predicted) / 2);
+    row.milestone.has_starts && is_reached && difference < noise.max(of_runs.unwrap_or_default()).min(most)
 }
 
 fn revise_values(row: &mut MilestoneResults) {
@@ -112,7 +127,8 @@ mod tests {
         let side = |times: &[u64]| {
             Vec::from_iter(times.iter().map(|time| Reached { value: 0, phase: time * 1000 }).enumerate())
         };
-        let milestone = Milestone { rank, order: (0, 0), name: String::new(), unit: MilestoneUnit::Time };
+        let milestone =
+            Milestone { rank, order: (0, 0), name: String::new(), unit: MilestoneUnit::Time, has_starts: false };
         let counts = (predicted.len(), measured.len().max(5));
         let mut row =
             MilestoneResults::new(milestone, (side(predicted), side(measured)), counts, &ValidationOptions::default());
@@ -135,6 +151,17 @@ mod tests {
         assert_eq!(verdict(&[2; 9], &[300; 5]), Ruling::Refuted);
         assert_eq!(verdict(&[300; 9], &[2; 5]), Ruling::Refuted);
         assert_eq!(verdict(&[2; 9], &[]), Ruling::Refuted);
+    }
+
+    #[test]
+    fn noise_explains_only_a_small_difference_in_the_start_of_containers() {
+        for (has_starts, measured, noise, expected) in
+            [(true, 1200, 300, true), (true, 1400, 300, false), (false, 1200, 300, false), (true, 1600, 900, false)]
+        {
+            let mut row = judged(MilestoneRank::Detail, &[1000; 9], &[measured; 5]);
+            row.milestone.has_starts = has_starts;
+            assert_eq!(differs_by_noise(&row, (9, 5), Duration::from_millis(noise)), expected, "{measured}");
+        }
     }
 
     #[test]

@@ -31,6 +31,8 @@ pub struct Milestone {
     pub order: (usize, usize),
     pub name: String,
     pub unit: MilestoneUnit,
+    /// Whether its phase includes the start of containers, and so the noise of the host.
+    pub has_starts: bool,
 }
 
 fn micros(span: Duration) -> u64 {
@@ -56,11 +58,26 @@ impl Milestones {
     pub fn time(&mut self, order: (usize, usize), name: String, origin: Time, begin: Option<Time>, end: Option<Time>) {
         let Some(end) = end else { return };
         let reached = Reached { value: micros(end.since(origin)), phase: micros(end.since(begin.unwrap_or(origin))) };
-        self.0.push((Milestone { rank: MilestoneRank::Detail, order, name, unit: MilestoneUnit::Time }, reached));
+        self.0.push((
+            Milestone { rank: MilestoneRank::Detail, order, name, unit: MilestoneUnit::Time, has_starts: false },
+            reached,
+        ));
     }
 
     pub fn amount(&mut self, order: (usize, usize), name: String, unit: MilestoneUnit, value: u64) {
-        self.0.push((Milestone { rank: MilestoneRank::Detail, order, name, unit }, Reached { value, phase: value }));
+        self.0.push((
+            Milestone { rank: MilestoneRank::Detail, order, name, unit, has_starts: false },
+            Reached { value, phase: value },
+        ));
+    }
+
+    /// Marks the milestones that `add` adds as phases in which containers start.
+    fn with_starts(&mut self, has_starts: bool, add: impl FnOnce(&mut Milestones)) {
+        let first_new = self.0.len();
+        add(self);
+        for (milestone, _) in &mut self.0[first_new..] {
+            milestone.has_starts = has_starts;
+        }
     }
 
     /// Adds a duration that the scenario asks for.
@@ -75,7 +92,7 @@ impl Milestones {
     /// The same for something that is meant to finish. That it does not is an answer, too.
     fn task(&mut self, model: &Model, order: (usize, usize), name: &str, begin: Time, end: Option<Time>) {
         let outcome = if end.is_some() { "finished" } else { "still unfinished" };
-        self.question(order, format!("{name}: {outcome}"), begin, end.or(Some(model.end)));
+        self.with_starts(true, |all| all.question(order, format!("{name}: {outcome}"), begin, end.or(Some(model.end))));
     }
 
     /// The drains, roll-outs and batch pods of a run.
@@ -127,26 +144,23 @@ impl Milestones {
             .find(|step| step.wanted > 0 && step.available >= step.wanted)
             .map(|step| step.at);
         let mut phases = vec![
-            ("first pod bound", created().min(), bound().min()),
-            ("last pod bound", created().max(), bound().max()),
-            ("first pod started", bound().min(), started),
-            ("first pod ready", started, ready().min()),
-            ("all available", ready().min(), whole),
+            ("first pod bound", created().min(), bound().min(), false),
+            ("last pod bound", created().max(), bound().max(), true),
+            ("first pod started", bound().min(), started, true),
+            ("first pod ready", started, ready().min(), true),
+            ("all available", ready().min(), whole, true),
         ];
         let deleted = || pods.iter().filter_map(|pod| pod.deleted.map(|deleted| deleted.at));
         if first_fault == Time::NEVER && deleted().next().is_some() {
             let roll_out = created().filter(|at| Some(*at) > whole).chain(deleted()).min();
-            phases
-                .extend([("last pod ready", roll_out, ready().max()), ("last pod deleted", roll_out, deleted().max())]);
+            phases.extend([
+                ("last pod ready", roll_out, ready().max(), true),
+                ("last pod deleted", roll_out, deleted().max(), true),
+            ]);
         }
-        for (order, (what, begin, end)) in phases.into_iter().enumerate() {
-            self.time(
-                (0, number * 10 + order),
-                format!("{}: {what}", model.workload_name(number)),
-                model.start,
-                begin,
-                end,
-            );
+        for (order, (what, begin, end, has_starts)) in phases.into_iter().enumerate() {
+            let name = format!("{}: {what}", model.workload_name(number));
+            self.with_starts(has_starts, |all| all.time((0, number * 10 + order), name, model.start, begin, end));
         }
     }
 
@@ -161,15 +175,17 @@ impl Milestones {
             let detected =
                 report.recovery.iter().filter(|other| other.origin == row.origin).filter_map(|row| row.detected).min();
             self.question((number + 1, 0), format!("{fault}: detected"), row.at, detected);
-            self.question((number + 1, order), format!("{what} recovered"), row.at, row.ready_again);
+            let name = format!("{what} recovered");
+            self.with_starts(true, |all| all.question((number + 1, order), name, row.at, row.ready_again));
             let phases = [
-                ("first evicted", detected, row.evicted),
-                ("last evicted", detected, row.evicted_last),
-                ("replaced", row.evicted, row.replaced),
-                ("ready again", row.replaced, row.ready_again),
+                ("first evicted", detected, row.evicted, false),
+                ("last evicted", detected, row.evicted_last, false),
+                ("replaced", row.evicted, row.replaced, false),
+                ("ready again", row.replaced, row.ready_again, true),
             ];
-            for (step, (name, begin, end)) in phases.into_iter().enumerate() {
-                self.time((number + 1, order + step), format!("{what} {name}"), row.at, begin, end);
+            for (step, (name, begin, end, has_starts)) in phases.into_iter().enumerate() {
+                let name = format!("{what} {name}");
+                self.with_starts(has_starts, |all| all.time((number + 1, order + step), name, row.at, begin, end));
             }
             if row.workload.is_some() {
                 let lost = u64::try_from(row.unavailable / 1000).unwrap_or(u64::MAX);

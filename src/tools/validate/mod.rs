@@ -2,8 +2,9 @@
 //! run for real several times.
 //!
 //! [`host`] makes the runs, and [`milestones`] reads the same times from both kinds of records.
-//! `two_samples` and `chance` compare them, and [`table`] writes the results. The simulated runs
-//! differ only in using the latencies of this host ([`Profile`]), which a [`rehearsal`] completes.
+//! `two_samples`, `chance` and `refutation` compare them, and [`table`] writes the results. The
+//! simulated runs differ only in using the latencies of this host ([`Profile`]), which a
+//! [`rehearsal`] completes. `overlap` lets several real runs share the host.
 //!
 //! [`cluster`] does the same with a real Kubernetes.
 
@@ -11,7 +12,9 @@ mod chance;
 pub mod cluster;
 pub mod host;
 pub mod milestones;
+mod overlap;
 mod picture;
+mod refutation;
 pub mod rehearsal;
 pub mod table;
 
@@ -66,6 +69,8 @@ pub struct MilestoneResults {
     pub comparison: SampleComparison,
     /// Whether each real run was compared with the simulated run of its seed.
     pub is_paired: bool,
+    /// Whether it is inconclusive only because the runs are too few to refute it.
+    pub is_suspect: bool,
 }
 
 /// (predicted, measured), each a list of (seed, value).
@@ -89,7 +94,7 @@ impl MilestoneResults {
         };
         let comparison =
             two_samples::compare(&milestone.name, &predicted, &measured, counts, wanted.tolerance_milli, least);
-        MilestoneResults { milestone, predicted, measured, runs, comparison, is_paired: false }
+        MilestoneResults { milestone, predicted, measured, runs, comparison, is_paired: false, is_suspect: false }
     }
 }
 
@@ -104,13 +109,16 @@ pub struct Validation {
     pub seeds: usize,
     /// Why each invalid real run is invalid.
     pub invalid: Vec<String>,
-    /// How the copy on a real cluster differs from the scenario, and the verdicts of both.
+    /// What this host could not do. For a real cluster: how the copy differs from the scenario, and
+    /// the verdicts of both.
     pub notes: Vec<String>,
     /// The container runtime of the real runs.
     pub runtime: &'static str,
     /// The means by which links between machines were cut and delayed, over all real runs.
     pub links: BTreeSet<LinkMeans>,
     pub length: Duration,
+    /// The latencies of this host, from which the runs were predicted.
+    pub profile: Option<Profile>,
     /// See [`Profile::noise`].
     pub noise: Option<Duration>,
     /// Whether other programs have disturbed most runs. The rows then include those runs.

@@ -8,8 +8,7 @@ use clustersim_base::words::count;
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::axis::{Panel, round_up};
 
-use super::milestones::MilestoneUnit;
-use super::table::number;
+use super::table::amount;
 use super::{MilestoneResults, Validation};
 use crate::two_samples::Ruling;
 
@@ -125,11 +124,7 @@ fn lane(canvas: &mut Canvas, row: &MilestoneResults, top: f64, x: &impl Fn(f64) 
         let at = place(median(values));
         canvas.rect(at - 1.5, y - 7.0, at + 1.5, y + 7.0, colour);
     }
-    let shown = |values: &[u64]| match (values, row.milestone.unit) {
-        ([], _) => "never".to_owned(),
-        (values, MilestoneUnit::Time) => format!("{} s", number(MilestoneUnit::Time, median(values).cast_signed())),
-        (values, unit) => number(unit, median(values).cast_signed()),
-    };
+    let shown = |values: &[u64]| amount(row.milestone.unit, values);
     let colour = match row.comparison.verdict {
         Ruling::Confirmed => palette::GREEN,
         Ruling::Inconclusive | Ruling::NotMeasurable | Ruling::WithinChance => palette::SUBTLE,

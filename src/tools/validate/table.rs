@@ -12,8 +12,8 @@ use clustersim_real::control::Lag;
 use clustersim_report::{ReportError, folder};
 
 use super::milestones::{MilestoneRank, MilestoneUnit};
-use super::{MilestoneResults, Profile, Validation, picture};
-use crate::two_samples::Ruling;
+use super::{MilestoneResults, Profile, Validation, picture, refutation};
+use crate::two_samples::{Ruling, mostly};
 
 /// Formats microseconds as seconds, and a count as it is.
 pub(super) fn number(unit: MilestoneUnit, value: i64) -> String {
@@ -66,18 +66,29 @@ fn headline(validation: &Validation) -> String {
     }
 }
 
-/// The headline, and the answers to the scenario's question.
+/// The median of sorted values, with its unit.
+pub(super) fn amount(unit: MilestoneUnit, values: &[u64]) -> String {
+    let symbol = if unit == MilestoneUnit::Time { " s" } else { "" };
+    if values.is_empty() { "never".to_owned() } else { number(unit, median(values).cast_signed()) + symbol }
+}
+
+/// The headline, the answers to the scenario's question, and the other milestones that fail.
 fn lead(validation: &Validation) -> String {
-    let time = |values: &[u64]| match values {
-        [] => "never".to_owned(),
-        values => format!("{} s", number(MilestoneUnit::Time, median(values).cast_signed())),
-    };
     let mut text = headline(validation);
-    for row in validation.questions() {
+    let is_failure = |row: &MilestoneResults| matches!(row.comparison.verdict, Ruling::Refuted | Ruling::Inconclusive);
+    for row in &validation.rows {
+        if row.milestone.rank == MilestoneRank::Detail && (validation.is_busy || !is_failure(row)) {
+            continue;
+        }
+        let time = |values: &[u64]| amount(row.milestone.unit, values);
         let mut compared = row.runs.0.clone();
         compared.retain(|(seed, _)| !row.is_paired || row.runs.1.iter().any(|(real, _)| real == seed));
         let predicted = time(&super::sorted(&compared, |reached| reached.phase));
-        let seeds = if row.is_paired { " for the same seeds" } else { "" };
+        let seeds = match row.predicted.len() {
+            _ if row.is_paired => " for the same seeds".to_owned(),
+            some if some > 0 && !mostly(some, validation.seeds) => format!(" in {some} of {} seeds", validation.seeds),
+            _ => String::new(),
+        };
         let (name, verdict) = (text::printable(&row.milestone.name), row.comparison.verdict.name());
         let _ = write!(text, "\n  {name}: predicted {predicted}{seeds}, measured {} ({verdict})", time(&row.measured));
     }
@@ -87,7 +98,7 @@ fn lead(validation: &Validation) -> String {
 /// The meaning of the rarer verdicts in the table.
 fn legend(validation: &Validation) -> String {
     let mut text = match validation.noise {
-        Some(noise) => format!("a phase below this host's noise of {} ms is not measurable\n", noise.as_millis()),
+        Some(noise) => format!("not measurable: the phase is below the noise of {} ms, or the host explains its difference\n", noise.as_millis()),
         None => {
             "the profile lacks this host's noise, so even the shortest phases are judged: calibrate again, without --quick\n".to_owned()
         }
@@ -101,27 +112,53 @@ fn legend(validation: &Validation) -> String {
     text
 }
 
-/// The table for the terminal.
-pub fn text(validation: &Validation) -> String {
+/// The answer for the terminal. `is_verbose` adds the table of all milestones.
+pub fn text(validation: &Validation, is_verbose: bool) -> String {
     if let Some(cluster) = &validation.cluster {
         return super::cluster::text(validation, cluster);
     }
-    let heads =
-        ["milestone", "predicted", "p95", "measured", "p95", "difference, 99 %", "tolerance", "KS (p)", "verdict"];
-    let mut lines = vec![heads.map(str::to_owned)];
-    lines.extend(validation.rows.iter().map(cells));
-    let mut text = lead(validation) + &crate::layout::columns(&lines, true);
-    let confirmed = validation.count(Ruling::Confirmed);
+    let mut text = lead(validation);
+    if is_verbose {
+        text += &details(validation);
+    }
     let _ = writeln!(
         text,
-        "\n{}, runtime {}: {confirmed} of {} milestones confirmed; {} seeds predicted, {} runs measured, {} invalid",
+        "{}, runtime {}: {} of {} milestones confirmed; {} seeds predicted, {} runs measured, {} invalid",
         validation.scenario,
         validation.runtime,
+        validation.count(Ruling::Confirmed),
         validation.rows.len(),
         validation.seeds,
         validation.repeats,
         validation.invalid.len(),
     );
+    let _ = writeln!(text, "a right prediction has any milestone refuted in at most 1 of {} tries", refutation::ONE_IN);
+    if validation.count(Ruling::Refuted) == 0 && validation.rows.iter().any(|row| row.is_suspect) {
+        let runs = refutation::least_runs(validation.rows.len());
+        let _ = writeln!(
+            text,
+            "the runs differ from the prediction, but to refute it, {runs} or more must agree: raise --repeat"
+        );
+    }
+    for means in &validation.links {
+        text += &means.line();
+    }
+    for note in &validation.notes {
+        let _ = writeln!(text, "on this host, {}", text::printable(note));
+    }
+    for why in SortedSet::from_iter(&validation.invalid) {
+        let _ = writeln!(text, "invalid: {why}");
+    }
+    text
+}
+
+/// All milestones, and the state of the host.
+fn details(validation: &Validation) -> String {
+    let heads =
+        ["milestone", "predicted", "p95", "measured", "p95", "difference, 99 %", "tolerance", "KS (p)", "verdict"];
+    let mut lines = vec![heads.map(str::to_owned)];
+    lines.extend(validation.rows.iter().map(cells));
+    let mut text = crate::layout::columns(&lines, true) + "\n";
     let _ = writeln!(
         text,
         "each time counts from the beginning of its phase; the tolerance is {} % of it, and at least {} ms",
@@ -129,7 +166,6 @@ pub fn text(validation: &Validation) -> String {
         validation.options.tolerance.as_millis()
     );
     text += &legend(validation);
-    validation.links.iter().for_each(|means| text.push_str(&means.line()));
     if let Some((count, cpu, memory)) = most_used(validation) {
         let (cpu, tenths) = (number(MilestoneUnit::Time, (cpu.nanos() / 1000).cast_signed()), (memory * 10) >> 20);
         let _ = writeln!(
@@ -150,10 +186,7 @@ pub fn text(validation: &Validation) -> String {
         lags.collect::<Vec<_>>().join(", "),
         validation.worst_lag_nanos() / 1_000_000
     );
-    for why in SortedSet::from_iter(&validation.invalid) {
-        let _ = writeln!(text, "invalid: {why}");
-    }
-    text
+    text + "\n"
 }
 
 /// Over all runs: the most containers at the end, and the most CPU time and memory that one had
@@ -177,10 +210,16 @@ pub fn profile(profile: &Profile) -> String {
     text.push('\n');
     for (name, levels) in profile.verbs() {
         let _ = write!(text, "{name:<16}");
-        for level in levels {
-            let _ = write!(text, "{:>20}", both(&level.nanos));
+        for column in &profile.sandbox {
+            let level = levels.iter().find(|level| level.at_once == column.at_once);
+            let _ = write!(text, "{:>20}", level.map_or_else(|| "-".to_owned(), |level| both(&level.nanos)));
         }
         text.push('\n');
+    }
+    for starts in &profile.pod_starts {
+        let name = format!("{} pods at once", starts.at_once);
+        let _ =
+            writeln!(text, "{name:<16}{:>20} for the first, {} for the last", both(&starts.first), both(&starts.last));
     }
     for (name, samples) in profile.alone().into_iter().filter(|(_, samples)| !samples.is_empty()) {
         let _ = writeln!(text, "{name:<16}{:>20}", both(samples));
@@ -204,15 +243,18 @@ pub fn profile(profile: &Profile) -> String {
 
 const TABLE: &str = "validation.csv";
 const JSON_FILE: &str = "validation.json";
+const PROFILE: &str = "validation-profile.json";
 const PICTURE: &str = "validation.png";
 
 /// The names of the files that [`write`] writes.
 pub fn files() -> Vec<String> {
-    [[TABLE, JSON_FILE].map(str::to_owned), folder::pictures::files(PICTURE)].concat()
+    [TABLE, JSON_FILE, PROFILE].map(str::to_owned).into_iter().chain(folder::pictures::files(PICTURE)).collect()
 }
 
 pub fn write(validation: &Validation, dir: &Path) -> Result<(), ReportError> {
+    let write_profile = |profile: &Profile| folder::write(dir, PROFILE, |path| std::fs::write(path, profile.json()));
     folder::write(dir, TABLE, |path| write_table(validation, path))
+        .and(validation.profile.as_ref().map_or(Ok(()), write_profile))
         .and(folder::write(dir, JSON_FILE, |path| std::fs::write(path, json(validation))))
         .and(folder::pictures::write(dir, PICTURE, || picture::draw(validation)))
 }
@@ -265,6 +307,7 @@ pub fn json(validation: &Validation) -> String {
         "lag": lags,
         "noise_seconds": validation.noise.map(Duration::as_secs_f64),
         "busy": validation.is_busy,
+        "false_refutation_chance": validation.cluster.is_none().then_some(1.0 / refutation::ONE_IN as f64),
         "confirmed": validation.confirmed(),
         "milestones": rows,
     });

@@ -11,7 +11,6 @@ use clustersim_tools::validate::cluster::{self, ClusterOptions, Switch, undo};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag;
 
-use super::validate::conclude;
 use crate::real::Validate;
 use crate::{Outcome, lacking, print_out};
 
@@ -43,15 +42,12 @@ impl Validate {
             repository: flags.repository.clone(),
             power: switch(&flags.power_off, &flags.power_on),
             network: switch(&flags.disconnect, &flags.reconnect),
-            out: self
-                .out
-                .clone()
-                .unwrap_or_else(|| Path::new("output").join(format!("{}-validation", loaded.plan.name))),
+            out: self.folder(&loaded),
             state,
             is_interrupted: watch_signals().map_err(lacking)?,
         };
         let validation = cluster::validate(&loaded, &self.wanted(), &options, &|line| eprintln!("{line}"));
-        Ok(conclude(validation, Some(&options.out), self.json))
+        Ok(self.conclude(validation, Some(&options.out)))
     }
 }
 

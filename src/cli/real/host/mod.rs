@@ -6,4 +6,5 @@ mod options;
 mod output;
 mod replay;
 mod role;
+mod socket;
 mod validate;

@@ -46,6 +46,9 @@ impl Real {
         }
         print_out(&clustersim_report::text::summary(&clustersim_report::Report::new(&outcome.record), false));
         print_out(&outcome.links.line());
+        for shortcoming in &outcome.shortcomings {
+            print_out(&format!("on this host, {}\n", clustersim_base::text::printable(shortcoming)));
+        }
         let late: u64 = outcome.lags.values().map(|lag| lag.late).sum();
         let wakes: u64 = outcome.lags.values().map(|lag| lag.wakes).sum();
         let worst = outcome.lags.values().map(|lag| lag.worst_nanos).max().unwrap_or_default();

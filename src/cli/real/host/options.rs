@@ -1,7 +1,7 @@
 //! `--runtime` and `--links` of real runs: chooses the container runtime, and removes what
 //! interrupted runs have left behind.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clustersim_base::SortedSet;
 use clustersim_real::cgroup;
@@ -12,32 +12,17 @@ use clustersim_real::runtime::RuntimeKind;
 use clustersim_real::supervisor::{self, Options};
 use clustersim_simulator::engine::plan::Plan;
 
+use super::socket;
 use crate::Outcome;
 use crate::real::Links;
-
-/// Docker's usual socket.
-const SOCKET: &str = "/var/run/docker.sock";
-
-/// Docker's socket: that of DOCKER_HOST, as for Docker's own client, or the usual one if the
-/// variable is unset or empty. An error if DOCKER_HOST names another machine.
-#[expect(clippy::disallowed_methods, reason = "the environment says where this user's Docker listens")]
-fn socket() -> Result<PathBuf, String> {
-    let host = std::env::var_os("DOCKER_HOST").unwrap_or_default().to_string_lossy().into_owned();
-    match host.strip_prefix("unix://") {
-        Some(path) => Ok(path.into()),
-        None if host.is_empty() => Ok(SOCKET.into()),
-        None => Err(format!(
-            "DOCKER_HOST is \"{host}\", but only Docker on this machine can be used (expected unix://PATH)"
-        )),
-    }
-}
 
 /// The runtime for a new run. Before that, removes what interrupted runs have left behind, also in
 /// Docker if it answers.
 pub fn fresh(asked: &str) -> Result<RuntimeKind, String> {
     let chosen = choose(asked)?;
     // If Docker doesn't answer, its containers can't disturb the run either.
-    let engine = socket().ok().filter(|socket| socket.exists()).and_then(|socket| DockerEngine::connect(&socket).ok());
+    let engine =
+        socket::find().ok().filter(|socket| socket.exists()).and_then(|socket| DockerEngine::connect(&socket).ok());
     if let Err(error) = remove_left(engine.as_ref()) {
         eprintln!("warning: cannot remove what interrupted runs have left behind: {error}");
     }
@@ -49,7 +34,7 @@ fn choose(asked: &str) -> Result<RuntimeKind, String> {
     if asked == "process" {
         return Ok(RuntimeKind::Process);
     }
-    match (socket(), asked) {
+    match (socket::find(), asked) {
         (Ok(socket), "docker") => match DockerEngine::connect(&socket) {
             Ok(_) => Ok(RuntimeKind::Docker(socket)),
             Err(error) => Err(format!("Docker doesn't answer: {error} (--runtime process runs without Docker)")),
@@ -100,7 +85,7 @@ pub fn for_plan(plan: &Plan, runtime: &str, links: Links, out: Option<&Path>) ->
 /// Removes what interrupted runs have left behind, also in Docker. Returns the number of these
 /// runs.
 pub fn clean() -> std::io::Result<usize> {
-    let engine = match socket() {
+    let engine = match socket::find() {
         Ok(socket) if !socket.exists() => None,
         Ok(socket) => Some(DockerEngine::connect(&socket).map_err(|error| error.to_string())),
         Err(error) => Some(Err(error)),

@@ -1,15 +1,17 @@
 //! `sim validate` and `sim calibrate`: compare a simulation with this machine.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clustersim_base::Duration;
 use clustersim_base::text::printable;
 use clustersim_base::words::span_rounded_up;
+use clustersim_real::calibrate::{self, Scope};
+use clustersim_real::runtime::RuntimeKind;
 use clustersim_real::supervisor::Options;
-use clustersim_real::{calibrate, interrupt};
+use clustersim_real::{capacity, interrupt};
 use clustersim_scenario::Source;
 use clustersim_scenario::{Loaded, secrets};
-use clustersim_tools::validate::host::{Need, Prediction, Subject, ValidationProgress};
+use clustersim_tools::validate::host::{Need, Prediction, Progress, Subject, ValidationProgress};
 use clustersim_tools::validate::{self, Profile, ValidationError, ValidationOptions, rehearsal, table};
 
 use super::options;
@@ -28,7 +30,8 @@ impl Validate {
             Ok(read) => read,
             Err(outcome) => return outcome,
         };
-        if let Err(outcome) = super::output::check(self.out.as_deref(), table::files()) {
+        let out = (!self.no_output).then(|| self.folder(&loaded));
+        if let Err(outcome) = super::output::check(out.as_deref(), table::files()) {
             return outcome;
         }
         interrupt::watch();
@@ -41,7 +44,7 @@ impl Validate {
         }
         let profile = match &self.profile {
             Some(path) => read(path),
-            None => own_profile(&loaded).map_or_else(|| measure(&options, false), Ok),
+            None => own_profile(&loaded).map_or_else(|| measure_for(&loaded, &options), Ok),
         };
         let profile = match profile {
             Ok(profile) => profile,
@@ -58,14 +61,18 @@ impl Validate {
             );
             return Outcome::BadInput;
         }
-        if let Some(out) = &self.out
+        if let Some(out) = &out
             && let Err(error) = clustersim_report::files::make_folder(out)
         {
             fail!("{error}");
             return Outcome::Lacking;
         }
         let validation = self.on_host(Subject { source: &source, sets: &self.set }, &profile, &options);
-        conclude(validation, self.out.as_deref(), self.json)
+        self.conclude(validation, out.as_deref())
+    }
+
+    pub(super) fn folder(&self, loaded: &Loaded) -> PathBuf {
+        self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{}-validation", loaded.plan.name)))
     }
 
     fn on_host(
@@ -75,7 +82,8 @@ impl Validate {
         options: &Options,
     ) -> Result<validate::Validation, ValidationError> {
         let wanted = self.wanted();
-        let prediction = with_bar(wanted.seeds, |progress| Prediction::simulate(subject, &wanted, profile, progress))?;
+        let prediction =
+            with_bar(wanted.seeds, |progress| Prediction::simulate(subject, &wanted, profile, options, progress))?;
         if let Some(Need { milestone, runs, takes }) = prediction.need() {
             let advice = if prediction.most_runs() < runs {
                 format!("; allow them with --repeat {runs}")
@@ -102,6 +110,39 @@ impl Validate {
         Ok((source, loaded))
     }
 
+    /// Writes and prints the result of a validation.
+    pub(super) fn conclude(
+        &self,
+        validation: Result<validate::Validation, ValidationError>,
+        out: Option<&Path>,
+    ) -> Outcome {
+        let validation = match validation {
+            Ok(validation) => validation,
+            Err(ValidationError::Input(errors)) => return print_errors(&errors),
+            Err(ValidationError::Unsupported(why)) => {
+                for why in why.iter() {
+                    fail!("{why}");
+                }
+                return Outcome::BadInput;
+            }
+            Err(ValidationError::Host(error)) => {
+                fail!("{error}");
+                return Outcome::Lacking;
+            }
+        };
+        if let Some(out) = out
+            && let Err(error) = table::write(&validation, out)
+        {
+            return crate::unwritten(error);
+        }
+        print_out(&if self.json { table::json(&validation) } else { table::text(&validation, self.verbose) });
+        if let Some(out) = out.filter(|_| !self.json && validation.cluster.is_none()) {
+            let hint = if self.verbose { "" } else { "; --verbose prints all milestones" };
+            print_out(&format!("results in {}{hint}\n", printable(&out.display().to_string())));
+        }
+        if validation.has_failed() { Outcome::Failed } else { Outcome::Held }
+    }
+
     pub(super) fn wanted(&self) -> ValidationOptions {
         ValidationOptions {
             repeat: self.repeat.unwrap_or(ValidationOptions::default().repeat),
@@ -113,53 +154,44 @@ impl Validate {
     }
 }
 
-/// Makes this many runs, with a progress bar if standard error is a terminal.
-fn with_bar<T>(runs: usize, work: impl FnOnce(&mut dyn FnMut(ValidationProgress)) -> T) -> T {
-    let Some(bar) = crate::run_progress::bar(runs, "{percent:>3}%  {msg}") else { return work(&mut |_| {}) };
-    let result = work(&mut |progress| match progress {
-        ValidationProgress::Predicted { seed } => {
+/// Makes this many runs. Standard error gets a progress bar if it is a terminal, and otherwise a
+/// line for each group of real runs.
+fn with_bar<T>(runs: usize, work: impl FnOnce(Progress) -> T) -> T {
+    let bar = crate::run_progress::bar(runs, "{percent:>3}%  {msg}{prefix}");
+    let result = work(&|progress| match (progress, &bar) {
+        (ValidationProgress::Predicted { seed }, Some(bar)) => {
             bar.set_position(seed as u64);
             bar.set_message(format!("seed {seed} of {runs}"));
         }
-        ValidationProgress::Measured { repeat, elapsed, left } => {
-            let all = runs.max(repeat);
-            bar.set_length(all as u64);
-            bar.set_position(repeat as u64 - 1);
-            let minutes = format!("{}:{:02}", left.as_secs() / 60, left.as_secs() % 60);
-            bar.set_message(format!("real run {repeat} of {all}, {} s; some {minutes} left", elapsed.as_secs()));
+        (ValidationProgress::Begun { runs, reason, .. }, Some(bar)) => {
+            if let Some(reason) = reason {
+                bar.println(printable(&reason));
+            }
+            bar.set_prefix(real_runs(runs));
         }
+        (ValidationProgress::Begun { runs, left, reason }, None) => {
+            let reason = reason.map(|reason| format!("; {}", printable(&reason))).unwrap_or_default();
+            eprintln!("{}, about {} left{reason}", real_runs(runs), span_rounded_up(left));
+        }
+        (ValidationProgress::Measured { elapsed, left }, Some(bar)) => {
+            bar.set_length((elapsed + left).as_secs());
+            bar.set_position(elapsed.as_secs());
+            bar.set_message(format!("{}:{:02} left  ", left.as_secs() / 60, left.as_secs() % 60));
+        }
+        (ValidationProgress::Predicted { .. } | ValidationProgress::Measured { .. }, None) => {}
     });
-    bar.finish_and_clear();
+    if let Some(bar) = bar {
+        bar.finish_and_clear();
+    }
     result
 }
 
-/// Writes and prints the result of a validation.
-pub(super) fn conclude(
-    validation: Result<validate::Validation, ValidationError>,
-    out: Option<&Path>,
-    json: bool,
-) -> Outcome {
-    let validation = match validation {
-        Ok(validation) => validation,
-        Err(ValidationError::Input(errors)) => return print_errors(&errors),
-        Err(ValidationError::Unsupported(why)) => {
-            for why in why.iter() {
-                fail!("{why}");
-            }
-            return Outcome::BadInput;
-        }
-        Err(ValidationError::Host(error)) => {
-            fail!("{error}");
-            return Outcome::Lacking;
-        }
-    };
-    if let Some(out) = out
-        && let Err(error) = table::write(&validation, out)
-    {
-        return crate::unwritten(error);
+fn real_runs(runs: std::ops::Range<usize>) -> String {
+    if runs.len() == 1 {
+        format!("real run {}", runs.start)
+    } else {
+        format!("real runs {} to {}", runs.start, runs.end - 1)
     }
-    print_out(&if json { table::json(&validation) } else { table::text(&validation) });
-    if validation.has_failed() { Outcome::Failed } else { Outcome::Held }
 }
 
 fn clean() -> Outcome {
@@ -190,28 +222,45 @@ fn read(path: &Path) -> Result<Profile, String> {
         .map_err(|why| format!("--profile: {shown} is not a profile: {why} (expected a file written by sim calibrate)"))
 }
 
+fn measure_for(loaded: &Loaded, options: &Options) -> Result<Profile, String> {
+    eprintln!("measuring this machine with the runtime {}, before the real runs", options.runtime.name());
+    measure(options, Scope::Pods(capacity::pods(&loaded.plan)))
+}
+
 /// Measures this machine, with a progress bar if standard error is a terminal.
-fn measure(options: &Options, quick: bool) -> Result<Profile, String> {
+fn measure(options: &Options, scope: Scope) -> Result<Profile, String> {
     let bar = crate::run_progress::bar(1, "{percent:>3}%  {eta} left  {msg}");
     let source = clustersim_scenario::find(rehearsal::SCENARIO).expect("it is shipped");
     let Loaded { plan, resolved, .. } = clustersim_scenario::load(&source, &[]).expect("what is shipped is valid");
     let measured =
-        calibrate::measure(&options.program, &options.runtime, &resolved, &plan, quick, &mut |done, all, what| {
+        calibrate::measure(&options.program, &options.runtime, &resolved, &plan, scope, &mut |done, all, what| {
             if let Some(bar) = &bar {
                 bar.set_length(all as u64);
                 bar.set_position(done as u64);
                 bar.set_message(what.to_owned());
             }
         });
-    bar.iter().for_each(|bar| bar.set_message("a small cluster"));
-    let measured = measured.and_then(|mut profile| rehearsal::add_to(&mut profile, options, quick).map(|()| profile));
+    let mut show = |elapsed: Duration, length: Duration| {
+        if let Some(bar) = &bar {
+            if elapsed == Duration::ZERO {
+                bar.reset();
+            }
+            bar.set_length(length.as_secs());
+            bar.set_position(elapsed.as_secs());
+            bar.set_message("a small cluster");
+        }
+    };
+    let measured =
+        measured.and_then(|mut profile| rehearsal::add_to(&mut profile, options, scope, &mut show).map(|()| profile));
     if let Some(bar) = bar {
         bar.finish_and_clear();
     }
     if measured.as_ref().is_ok_and(|profile| profile.provenance.was_busy) {
         eprintln!("warning: other programs use the cores, so a validation with this profile is inconclusive");
     }
-    measured.map_err(|error| format!("cannot measure this machine: {error}"))
+    let can_avoid = options.runtime != RuntimeKind::Process && !interrupt::asked();
+    let hint = if can_avoid { " (--runtime process runs without Docker)" } else { "" };
+    measured.map_err(|error| format!("cannot measure this machine: {error}{hint}"))
 }
 
 impl Calibrate {
@@ -221,8 +270,9 @@ impl Calibrate {
             return crate::lacking(clustersim_report::folder::Clash::Foreign.error(out));
         }
         interrupt::watch();
+        let scope = if self.quick { Scope::Quick } else { Scope::Everything };
         let measured = options::fresh(&self.runtime)
-            .and_then(|runtime| measure(&Options { runtime, ..Options::default() }, self.quick));
+            .and_then(|runtime| measure(&Options { runtime, ..Options::default() }, scope));
         let profile = match measured {
             Ok(profile) => profile,
             Err(error) => {
@@ -230,7 +280,7 @@ impl Calibrate {
                 return Outcome::Lacking;
             }
         };
-        let text = serde_json::to_string(&profile).expect("a profile can be written") + "\n";
+        let text = profile.json();
         let made = out.parent().map_or(Ok(()), clustersim_report::files::make_folder).map_err(crate::lacking);
         if let Err(outcome) = made.and_then(|()| crate::files::write_named(out, text.as_bytes())) {
             return outcome;

@@ -21,6 +21,9 @@ const SMALLEST_IMAGE: u64 = 1;
 /// An hour, in nanoseconds. Longer samples cannot be measurements, and their sums could overflow.
 const LONGEST: u64 = 3_600_000_000_000;
 
+/// More pods at once cannot be a measurement.
+const MOST_AT_ONCE: u64 = 1000;
+
 /// Sorted samples, in nanoseconds.
 pub type Samples = Vec<u64>;
 
@@ -34,6 +37,17 @@ pub struct Level {
 
 /// The measurements of an operation at increasing concurrency, beginning with one at a time.
 pub type Levels = Vec<Level>;
+
+/// The times until the first and the last of several pods ran. Each pod went through its operations
+/// without waiting for the others, as under a kubelet.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PodStarts {
+    /// At least 2.
+    pub at_once: u64,
+    pub first: Samples,
+    pub last: Samples,
+}
 
 /// The program and machine of a measurement.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -97,6 +111,9 @@ pub struct Profile {
     /// The profiles of release 0.5 and earlier have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal: Option<Rehearsal>,
+    /// In the order of `at_once`. The profiles of release 0.6 and earlier have none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pod_starts: Vec<PodStarts>,
 }
 
 /// The median of sorted samples.
@@ -129,16 +146,41 @@ impl Level {
     }
 }
 
-fn noise_of(sorted_nanos: &[u64]) -> Option<Duration> {
+/// The distance between the quickest and the second slowest sample.
+pub fn noise_of(sorted_nanos: &[u64]) -> Option<Duration> {
     let [quickest, .., second_slowest, _] = sorted_nanos else { return None };
     Some(Duration::from_nanos(second_slowest.saturating_sub(*quickest)))
 }
 
 impl Profile {
+    /// The text of its file.
+    pub fn json(&self) -> String {
+        serde_json::to_string(self).expect("a profile can be written") + "\n"
+    }
+
     /// How much the same start of pods differs on this host from one time to the next. The slowest
     /// start is left out, so that one disturbance can't excuse every short phase.
     pub fn noise(&self) -> Option<Duration> {
-        noise_of(&self.rehearsal.as_ref()?.starts)
+        noise_of(&self.rehearsal.as_ref()?.starts).or_else(|| self.noise_of_runtime())
+    }
+
+    /// The range of the starts of the most pods at once. With a slow runtime, the prediction rests
+    /// on these few samples, and their true median may be anywhere among them.
+    fn noise_of_runtime(&self) -> Option<Duration> {
+        let range = |samples: &[u64]| match samples {
+            [quickest, _, .., slowest] => Some(Duration::from_nanos(slowest - quickest)),
+            [] | [_] | [_, _] => None,
+        };
+        let most = self.pod_starts.last()?;
+        range(&most.first).max(range(&most.last))
+    }
+
+    /// For each number of pods at once, a time of their starts in thousandths of one start alone.
+    fn slowdowns_of_starts(&self, times: fn(&PodStarts) -> &Samples) -> Vec<(u64, u64)> {
+        let mean = |levels: &Levels| levels[0].nanos.iter().sum::<u64>() / levels[0].nanos.len() as u64;
+        let alone = (mean(&self.sandbox) + mean(&self.create) + mean(&self.start)).max(1);
+        let together = self.pod_starts.iter().map(|starts| (starts.at_once, middle(times(starts)) * 1000 / alone));
+        [(1, 1000)].into_iter().chain(together).collect()
     }
 
     /// The latencies for a Docker host. `None` if another container runtime was measured.
@@ -209,6 +251,16 @@ impl Profile {
         {
             return Some("\"rehearsal\": expected times of an hour or less".to_owned());
         }
+        let mut fewer = 1;
+        for PodStarts { at_once, first, last } in &self.pod_starts {
+            let is_usable = |samples: &Samples| samples.is_sorted() && samples.last().is_some_and(|it| *it <= LONGEST);
+            if !(fewer + 1..=MOST_AT_ONCE).contains(at_once) || !is_usable(first) || !is_usable(last) {
+                return Some(
+                    "\"pod_starts\": expected rising levels from 2 at once, each with sorted samples".to_owned(),
+                );
+            }
+            fewer = *at_once;
+        }
         let of_verbs =
             self.verbs().into_iter().flat_map(|(name, levels)| levels.iter().map(move |level| (name, &level.nanos)));
         let long =
@@ -251,8 +303,13 @@ impl Profile {
         // The saved runs of an older profile keep their digests.
         let [first, last] =
             if cpu.is_some() { [Level::first_end, Level::last_end] } else { [Level::median as fn(&_) -> _; 2] };
-        let mut sharing = Sharing { cpu, ..Sharing::default() };
+        let mut sharing = Sharing { cpu, has_whole_starts: !self.pod_starts.is_empty(), ..Sharing::default() };
         for verb in Verb::ALL {
+            if sharing.has_whole_starts && verb.starts_a_pod() {
+                sharing.first.0[verb as usize] = self.slowdowns_of_starts(|starts| &starts.first);
+                sharing.last.0[verb as usize] = self.slowdowns_of_starts(|starts| &starts.last);
+                continue;
+            }
             let levels = match verb {
                 Verb::Sandbox => &self.sandbox,
                 Verb::Create => &self.create,
@@ -327,6 +384,8 @@ mod tests {
         let mut endless = profile();
         endless.create[1].nanos[1] = u64::MAX;
         assert!(endless.flaw().is_some_and(|flaw| flaw.contains("create")));
+        let empty = Profile { pod_starts: vec![PodStarts { at_once: 2, ..PodStarts::default() }], ..profile() };
+        assert!(empty.flaw().is_some_and(|flaw| flaw.contains("pod_starts")));
         let mut late = profile();
         late.start.remove(0);
         assert!(late.flaw().is_some_and(|flaw| flaw.contains("start")), "the latency of a single operation is missing");
