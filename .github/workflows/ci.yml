@@ -53,6 +53,30 @@ jobs:
           # These need root.
           SIM_ALLOWED_SKIPS: docker-engine namespaces netem
 
+  # The README's command, with the runner's own Docker and with processes.
+  validate:
+    strategy:
+      fail-fast: false
+      matrix:
+        runtime: [docker, process]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - uses: Swatinem/rust-cache@v2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      - run: cargo build --release --locked
+      - run: target/release/sim validate validate-node-crash --runtime ${{ matrix.runtime }} --verbose
+      - uses: actions/upload-artifact@v6
+        if: ${{ !cancelled() }}
+        with:
+          name: validation-${{ matrix.runtime }}
+          path: output
+
   # Real runs need Linux, so their tests don't run here.
   macos:
     runs-on: macos-15
