@@ -1,5 +1,5 @@
 # An image with `sim`. At the top of the repository: docker build -f deploy/Dockerfile -t clustersim .
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --locked --profile dist

@@ -21,7 +21,7 @@ defaults:
 
 env:
   # The rust-version of Cargo.toml.
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
   CARGO_INCREMENTAL: "0"
 
 jobs:
@@ -44,6 +44,13 @@ jobs:
           shared-key: ${{ matrix.part == 'lints' && 'lints' || 'checked' }}
           workspaces: . -> ${{ matrix.part == 'lints' && 'target' || 'target/checked' }}
           save-if: ${{ github.ref == 'refs/heads/main' }}
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v6
+        if: matrix.part == 'page'
+        with:
+          node-version-file: tests/page/package.json
       - uses: mamba-org/setup-micromamba@v2
         if: matrix.part == 'clients'
         with:
@@ -97,8 +104,8 @@ jobs:
       matrix:
         include:
           # A binary needs the glibc that it was built with, and Debian 12's is older than the runner's.
-          - { runner: ubuntu-24.04, container: "rust:1.95-bookworm" }
-          - { runner: ubuntu-24.04-arm, container: "rust:1.95-bookworm" }
+          - { runner: ubuntu-24.04, container: "rust:1.100-bookworm" }
+          - { runner: ubuntu-24.04-arm, container: "rust:1.100-bookworm" }
           - { runner: macos-15, container: "" }
     runs-on: ${{ matrix.runner }}
     container: ${{ matrix.container }}

@@ -79,11 +79,10 @@ impl Hasher for StableHasher {
     }
 
     fn write(&mut self, bytes: &[u8]) {
-        let mut chunks = bytes.chunks_exact(8);
-        for chunk in &mut chunks {
-            self.mix(u64::from_le_bytes(chunk.try_into().expect("chunks_exact(8) yields chunks of eight bytes")));
+        let (words, rest) = bytes.as_chunks();
+        for word in words {
+            self.mix(u64::from_le_bytes(*word));
         }
-        let rest = chunks.remainder();
         let last = match bytes.last_chunk() {
             Some(word) => u64::from_le_bytes(*word) >> 8 >> (56 - 8 * rest.len()),
             None => rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)),

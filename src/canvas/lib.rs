@@ -133,8 +133,8 @@ impl Canvas {
         let (top, bottom) = (scaled(top, self.height), scaled(bottom, self.height));
         let stride = self.width * SCALE * 3;
         for row in top..bottom {
-            for pixel in self.pixels[row * stride + left * 3..row * stride + right.max(left) * 3].chunks_exact_mut(3) {
-                pixel.copy_from_slice(&[colour.0, colour.1, colour.2]);
+            for pixel in self.pixels[row * stride + left * 3..row * stride + right.max(left) * 3].as_chunks_mut().0 {
+                *pixel = [colour.0, colour.1, colour.2];
             }
         }
     }

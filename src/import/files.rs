@@ -284,7 +284,7 @@ impl<'a> Walk<'a> {
         self.count(archive.len())?;
         for index in 0..archive.len() {
             let mut entry = archive.by_index(index)?;
-            let name = format!("{}/{}", at.name, entry.name().replace('\\', "/"));
+            let name = format!("{}/{}", at.name, entry.name()?.replace('\\', "/"));
             let (member, size) = (at.member(&name), entry.size());
             match member.unwanted() {
                 _ if entry.is_dir() => {}

@@ -151,7 +151,7 @@ fn rewrite(path: &Path, records: Vec<DiskRecord>) -> io::Result<(File, u64)> {
 /// Encodes a record with its checksum as a frame. `checksum` is the checksum of the previous
 /// record, and is set to that of this record.
 fn framed(record: &DiskRecord, checksum: &mut u64) -> Vec<u8> {
-    let body = postcard::to_allocvec(record).expect("a record can be encoded");
+    let body = postcard::to_vec(record).expect("a record can be encoded");
     *checksum = stable_hash(&(*checksum, &body[..]));
     frame::encode(&(*checksum, frame::Bytes(body)))
 }

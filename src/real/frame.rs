@@ -38,7 +38,7 @@ pub fn read(from: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
 
 /// Encodes a value as a complete frame.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
-    let body = postcard::to_allocvec(value).expect("every message between processes can be encoded");
+    let body = postcard::to_vec(value).expect("every message between processes can be encoded");
     let length = u32::try_from(body.len()).expect("a frame is shorter than 4 GiB");
     [&length.to_le_bytes()[..], &body].concat()
 }
@@ -65,7 +65,8 @@ pub fn write(to: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
 
 /// Decodes the body of a frame.
 pub fn value<T: DeserializeOwned>(body: &[u8]) -> io::Result<T> {
-    postcard::from_bytes(body).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+    postcard::from_bytes(body)
+        .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "a frame is cut off or malformed"))
 }
 
 /// Reads and decodes a frame. Returns `None` if the stream ends between two frames.

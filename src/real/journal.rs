@@ -78,17 +78,15 @@ impl JournalReader {
 
 /// Encodes an effect and its cause. Equal bytes mean equal effects.
 pub fn bytes_of(cause: Cause, effect: &Effect) -> Vec<u8> {
-    let mut bytes = postcard::to_allocvec(&cause).expect("a cause can be encoded");
+    let mut bytes = postcard::to_vec(&cause).expect("a cause can be encoded");
     match effect {
         Effect::Net(NetOp::Write(conn, message)) => {
             bytes.extend(conn.0.to_le_bytes());
             bytes.extend(codec::encode(message));
         }
-        Effect::Disk(DiskOp::Write(record)) => {
-            bytes.extend(postcard::to_allocvec(record).expect("a record can be encoded"))
-        }
-        Effect::Container(op) => bytes.extend(postcard::to_allocvec(op).expect("a request can be encoded")),
-        Effect::Endpoints(change) => bytes.extend(postcard::to_allocvec(change).expect("a change can be encoded")),
+        Effect::Disk(DiskOp::Write(record)) => bytes.extend(postcard::to_vec(record).expect("a record can be encoded")),
+        Effect::Container(op) => bytes.extend(postcard::to_vec(op).expect("a request can be encoded")),
+        Effect::Endpoints(change) => bytes.extend(postcard::to_vec(change).expect("a change can be encoded")),
         // These operations contain only numbers and addresses, so their debug text is complete.
         Effect::Net(op) => bytes.extend(format!("{op:?}").bytes()),
         Effect::Disk(op) => bytes.extend(format!("{op:?}").bytes()),

@@ -335,7 +335,7 @@ fn traffic(story: &mut Story, fault: usize, end: u64, broken_from: u64, broken_u
             p50: Duration::from_micros(2_000 + stream.below(300)),
             p99: Duration::from_micros(9_000 + stream.below(3_000) + if timeout > 0 { 40_000 } else { 0 }),
         };
-        let cause = Some(fault).filter(|_| timeout > 0);
+        let cause = (timeout > 0).then_some(fault);
         story.tell(second * 1000, cause, Subject::Actor(Address::Traffic(0)), what);
     }
 }

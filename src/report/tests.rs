@@ -339,7 +339,7 @@ fn pictures_are_png_files_of_their_size_with_something_on_them() {
     let canvas = picture::placement(&report);
     let pixels = canvas.averaged();
     let blue = clustersim_canvas::palette::BLUE;
-    let of_pods = pixels.chunks_exact(3).filter(|pixel| pixel[..] == [blue.0, blue.1, blue.2]).count();
+    let of_pods = pixels.as_chunks().0.iter().filter(|pixel| **pixel == [blue.0, blue.1, blue.2]).count();
     // Ten bars of at least 1,300 by 15 pixels.
     assert!(of_pods > 150_000, "{of_pods} pixels show ready pods");
 }

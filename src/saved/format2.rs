@@ -5,9 +5,13 @@
 //! reader has the defaults of all later fields. The layout is frozen: the order and types of its
 //! variants and fields must not change.
 
-use postcard::Error;
+use std::convert::Infallible;
+
+use postcard::{DeserializerError, UnexpectedEnd};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, Error as _};
+
+type Error = DeserializerError<UnexpectedEnd, Infallible>;
 
 /// Converts the data after the version byte to format 3.
 pub fn to_format_3(mut body: &[u8]) -> Result<Vec<u8>, Error> {
@@ -117,7 +121,7 @@ macro_rules! enums {
         impl Layout for $name {
             fn convert(from: &mut &[u8], to: &mut Vec<u8>) -> Result<(), Error> {
                 let variants = [$((stringify!($variant), stringify!($($fields)?).is_empty())),*];
-                let &(name, is_unit) = variants.get(take::<u32>(from)? as usize).ok_or(Error::DeserializeBadEnum)?;
+                let &(name, is_unit) = variants.get(take::<u32>(from)? as usize).ok_or_else(|| Error::custom("unknown variant"))?;
                 if !is_unit {
                     begin(MAP, 1, to);
                 }

@@ -50,7 +50,7 @@ pub fn unpack(file: &[u8]) -> Result<Record, String> {
     let mut record: Record = match bytes.split_first() {
         Some((3, body)) => rmp_serde::from_slice(body).map_err(|error| error.to_string()),
         Some((2, body)) => {
-            let body = format2::to_format_3(body).map_err(|error| error.to_string())?;
+            let body = format2::to_format_3(body).map_err(|_| "its data is cut off or malformed")?;
             rmp_serde::from_slice(&body).map_err(|error| error.to_string())
         }
         Some((version, _)) => Err(format!("it has version {version}, this program reads versions 2 and 3")),

@@ -111,7 +111,7 @@ fn record(plan: &Plan, docker: &DockerPlan, hosts: HostsRecord) -> Record {
     // Released versions hash this encoding for a plain Compose file, and users hold those digests.
     let encoded = match docker.skips_probes && results.requests.is_empty() {
         true => serde_json::to_vec(&results.record).ok(),
-        false => postcard::to_stdvec(&results).ok(),
+        false => postcard::to_vec(&results).ok(),
     };
     digester.bytes(&encoded.expect("encoding a record cannot fail"));
     results.record.story = story;

@@ -85,7 +85,7 @@ fn separator(text: &str) -> u8 {
             .count()
     };
     // `max_by_key` takes the last one of equals.
-    [b'|', b'\t', b';', b','].into_iter().max_by_key(|separator| count(*separator)).unwrap_or(b',')
+    b"|\t;,".iter().copied().max_by_key(|separator| count(*separator)).unwrap_or(b',')
 }
 
 /// A column's name in a normal form, without the differences that spreadsheets introduce: case,

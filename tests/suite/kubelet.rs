@@ -88,7 +88,7 @@ impl World {
             Containers::new(Seed(1), vec![MachineId(0)], vec![u64::MAX], &fixed_times(), catalog, behaviours);
         engine.limit(&Resource::ALL.map(|resource| {
             let (most, alarm) = config.eviction.limits(&shape, resource);
-            (resource, UsageLimits { most: Some(most).filter(|_| resource == Resource::Memory), alarm })
+            (resource, UsageLimits { most: (resource == Resource::Memory).then_some(most), alarm })
         }));
         let mut world = World {
             now: Time::ZERO,

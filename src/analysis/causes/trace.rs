@@ -327,7 +327,7 @@ impl<'r> Tracer<'r> {
             (What::LoadChanged { .. }, _) => self.services.entry(key).or_default().load = Some(at),
             (_, Some(Detail::Change(Change::ScaledTo(size)))) => {
                 if key.kind() == Kind::ReplicaSet {
-                    self.workloads.entry(key).or_default().emptied = Some(at).filter(|_| *size == 0);
+                    self.workloads.entry(key).or_default().emptied = (*size == 0).then_some(at);
                 }
                 return self.of_scale(key, *size, recorded);
             }

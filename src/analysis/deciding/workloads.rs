@@ -101,7 +101,7 @@ impl<'r> Search<'_, 'r> {
     /// The probe that has ended a container, unless a fault made it fail.
     fn of_probe(&mut self, pod: &Pod<'r>, exit: usize) -> Option<()> {
         let (model, key) = (self.model, self.owner(pod));
-        let entry = Some(&model.record.facts[exit]).filter(|_| model.fault_of(exit).is_none())?;
+        let entry = model.fault_of(exit).is_none().then_some(&model.record.facts[exit])?;
         let Obstacle::Probe { container, probe, by } = Obstacle::of_fact(&model.record.facts, entry)? else {
             return None;
         };

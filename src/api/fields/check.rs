@@ -207,7 +207,7 @@ fn check_base64(text: &mut String) -> Result<(), String> {
             *text = GO.encode(bytes);
             return Ok(());
         }
-        Err(InvalidByte(at, _) | InvalidLastSymbol(at, _)) => at,
+        Err(InvalidByte(at, _) | InvalidLastSymbol { offset: at, .. }) => at,
         Err(InvalidLength(_) | InvalidPadding) => text.len() / 4 * 4,
     };
     Err(format!("illegal base64 data at input byte {at}"))

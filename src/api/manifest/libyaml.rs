@@ -68,7 +68,7 @@ fn in_tokens(text: &str, lines: &[&str]) -> Option<Refused> {
                 return refused("the escape \"\\/\" in YAML", "\"/\"");
             }
             Event::Scalar(value, ScalarStyle::Literal | ScalarStyle::Folded, ..)
-                if value.starts_with('\t') && !has_indentation_indicator(lines, start.line()) =>
+                if value.starts_with('\t') && !has_indentation_indicator(written) =>
             {
                 return refused("a tab at the beginning of a block of text", "spaces, or an indentation as in \"|2\"");
             }
@@ -96,8 +96,7 @@ fn escapes_slash(written: &[char]) -> bool {
     false
 }
 
-/// Whether the header of the block of text that begins in this line has a digit.
-fn has_indentation_indicator(lines: &[&str], line: usize) -> bool {
-    let header = lines.iter().take(line.saturating_sub(1)).next_back().and_then(|it| it.rsplit(['|', '>']).next());
-    header.is_some_and(|it| it.trim_start_matches(['+', '-']).starts_with(|sign: char| sign.is_ascii_digit()))
+/// Whether the header of a block of text, such as `|-2`, has a digit.
+fn has_indentation_indicator(written: &[char]) -> bool {
+    written.iter().skip(1).find(|sign| !matches!(sign, '+' | '-')).is_some_and(char::is_ascii_digit)
 }

@@ -215,7 +215,7 @@ impl Market {
 
     fn take_stock(&mut self) {
         let is_sold_out: &dyn Fn(&Offering) -> bool = &|it| self.sold_out.contains_key(it);
-        let is_sold_out = Some(is_sold_out).filter(|_| !self.sold_out.is_empty());
+        let is_sold_out = (!self.sold_out.is_empty()).then_some(is_sold_out);
         self.pools.iter_mut().for_each(|offers| offers.set_available(is_sold_out));
     }
 }

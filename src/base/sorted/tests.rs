@@ -83,8 +83,8 @@ fn hashes_and_serialized_forms_equal_those_of_b_trees() {
         let (set, tree_set) = (SortedSet::from_iter(entries()), BTreeSet::from_iter(entries()));
         assert_eq!(stable_hash(&(&map, &set)), stable_hash(&(&tree, &tree_set)));
         assert_eq!(format!("{map:?} {set:?}"), format!("{tree:?} {tree_set:?}"));
-        let bytes = postcard::to_stdvec(&(&tree, &tree_set)).unwrap();
-        assert_eq!(postcard::to_stdvec(&(&map, &set)).unwrap(), bytes);
+        let bytes = postcard::to_vec(&(&tree, &tree_set)).unwrap();
+        assert_eq!(postcard::to_vec(&(&map, &set)).unwrap(), bytes);
         assert_eq!(postcard::from_bytes(&bytes), Ok((map, set)));
     }
 }

@@ -41,7 +41,7 @@ impl Compaction {
         let put = Op::put(KEY.into(), value, LeaseId::default());
         Txn {
             compares: [compare].into(),
-            then: smallvec::smallvec![put],
+            then: [put].into(),
             otherwise: [Op::Range(Range::one(KEY.into()).into())].into(),
         }
     }

@@ -521,7 +521,7 @@ impl ApiServer {
         };
         (write.object, write.deletes, write.expected) = (Some(new.clone()), deletes, current.revision);
         let mut txn = Txn::if_unchanged(key, current.revision, op);
-        self.reserve(&mut txn, current.key.path(), Some(&current.object), Some(&*new).filter(|_| !deletes));
+        self.reserve(&mut txn, current.key.path(), Some(&current.object), (!deletes).then_some(&*new));
         self.commit(now, number, txn, out);
     }
 

@@ -36,7 +36,7 @@ pub struct WatcherId {
 }
 
 /// A node, a name or a connection mostly has one or two watchers.
-type Ids = SmallVec<[WatcherId; 2]>;
+type Ids = SmallVec<WatcherId, 2>;
 
 /// The watchers of one kind. Each watcher is in exactly one of the lists, which are in order of
 /// arrival.

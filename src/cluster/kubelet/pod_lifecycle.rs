@@ -127,9 +127,9 @@ impl PodWorker {
         for index in self.indexes() {
             let record = self.record(index);
             if !record.probes.is_empty() {
-                let due: SmallVec<[ProbeKind; 3]> =
+                let due: SmallVec<ProbeKind, 3> =
                     record.probes.iter().filter(|probe| probe.next <= env.now).map(|probe| probe.kind).collect();
-                let timed_out: SmallVec<[ProbeKind; 3]> =
+                let timed_out: SmallVec<ProbeKind, 3> =
                     record.probes.iter().filter(|probe| probe.times_out <= env.now).map(|probe| probe.kind).collect();
                 for kind in due {
                     if self

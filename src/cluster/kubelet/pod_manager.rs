@@ -193,7 +193,7 @@ impl PodManager {
         let mut pods: Vec<Stored> = env.session.cache().list(Kind::Pod).map(|(_, stored)| stored.clone()).collect();
         let created = |stored: &Stored| stored.object.meta().creation_timestamp;
         pods.order_by(|one, other| (created(one), &one.key).cmp(&(created(other), &other.key)));
-        let mut by_pod: Map<Uid, (&SandboxInfo, SmallVec<[&ContainerInfo; 2]>)> = Map::default();
+        let mut by_pod: Map<Uid, (&SandboxInfo, SmallVec<&ContainerInfo, 2>)> = Map::default();
         by_pod.reserve(sandboxes.len());
         for sandbox in &sandboxes {
             by_pod.entry(sandbox.pod.clone()).or_insert_with(|| (sandbox, SmallVec::new()));

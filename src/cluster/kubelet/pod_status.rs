@@ -82,7 +82,7 @@ pub(super) fn phase(policy: RestartPolicy, containers: &[ContainerSummary], ende
 
 impl PodWorker {
     /// The containers' states as the phase needs them.
-    fn shown(&self) -> SmallVec<[ContainerSummary; 4]> {
+    fn shown(&self) -> SmallVec<ContainerSummary, 4> {
         let shown = |index: u16| {
             let (container, init) = self.spec(index);
             let role = match (init, container.is_sidecar()) {

@@ -2,8 +2,6 @@
 //! with the pods that are nominated to it (upstream `framework/runtime/framework.go`,
 //! RunPreFilterPlugins and RunFilterPluginsWithNominatedPods).
 
-use smallvec::smallvec;
-
 use super::nodes::{NodeInfo, Slot};
 use super::plugins::{Code, Cycle, Filter, FitResult, PluginId, PreFilter, Reasons};
 use super::pods::PodInfo;
@@ -57,12 +55,7 @@ impl<'a> Filters<'a> {
                 }
                 PreFilter::Reject(reason) => {
                     let code = Code::UnschedulableAndUnresolvable;
-                    return Err(Rejection {
-                        plugin: plugin.id(),
-                        code,
-                        reasons: smallvec![reason],
-                        in_pre_filter: true,
-                    });
+                    return Err(Rejection { plugin: plugin.id(), code, reasons: [reason].into(), in_pre_filter: true });
                 }
             }
         }
@@ -117,7 +110,7 @@ impl<'a> Filters<'a> {
     pub(crate) fn verdict(&mut self, slot: Slot) -> Option<Rejection> {
         if self.narrowed.as_ref().is_some_and(|nodes| !nodes.contains(&slot)) {
             let (plugin, code) = (PluginId::NodeAffinity, Code::UnschedulableAndUnresolvable);
-            let reasons = smallvec!["node(s) didn't satisfy plugin(s) [NodeAffinity]".into()];
+            let reasons = ["node(s) didn't satisfy plugin(s) [NodeAffinity]".into()].into();
             return Some(Rejection { plugin, code, reasons, in_pre_filter: true });
         }
         self.rejects(self.cycle.snapshot.nodes().info(slot))

@@ -14,7 +14,6 @@ use clustersim_base::{Name, Order, SortedMap, Stream, Time};
 use clustersim_objects::condition::ConditionStatus;
 use clustersim_objects::scheduling::PreemptionPolicy;
 use clustersim_objects::{Condition, Conditions, Pod, PodDisruptionBudget, Text};
-use smallvec::smallvec;
 
 use super::filters::Filters;
 use super::nodes::{NodeInfo, Slot};
@@ -175,7 +174,7 @@ fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<PreemptionCandi
     let mut lower_priority: Vec<PodInfo> =
         node.pods.iter().filter(|other| other.shape.priority < cycle.pod.shape.priority).cloned().collect();
     if lower_priority.is_empty() {
-        return Err(smallvec![NO_VICTIMS.into()]);
+        return Err([NO_VICTIMS.into()].into());
     }
     let mut copy = node.clone();
     for pod in &lower_priority {
@@ -215,7 +214,7 @@ fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<PreemptionCandi
         // The pod fits without any eviction, so the node should not have been rejected. Upstream
         // reports an error and does not use the node.
         Ok(candidate) if candidate.victims.is_empty() => {
-            Err(smallvec![format!("expected at least one victim pod on node {:?}", node.name.as_str()).into()])
+            Err([format!("expected at least one victim pod on node {:?}", node.name.as_str()).into()].into())
         }
         other => other,
     }

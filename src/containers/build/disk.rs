@@ -180,7 +180,7 @@ fn load(path: &Path) -> Option<Known> {
 /// Writes the file under another name first, so that two runs don't disturb each other.
 fn save(path: &Path, found: &Known) -> std::io::Result<()> {
     fs::create_dir_all(path.parent().unwrap_or(path))?;
-    let bytes = postcard::to_stdvec(&(VERSION, found)).map_err(std::io::Error::other)?;
+    let bytes = postcard::to_vec(&(VERSION, found)).map_err(std::io::Error::other)?;
     let temporary = path.with_extension(std::process::id().to_string());
     fs::write(&temporary, bytes)?;
     fs::rename(&temporary, path)

@@ -166,7 +166,7 @@ fn read_member(member: Member, room: usize) -> Result<UploadedFile, Unreadable> 
     let mut tap = Tap { stream: content, digester: Digester::default(), start: Vec::new(), room };
     let (start, stream) = archive::peek(Box::new(&mut tap))?;
     let mut within = Tree::new();
-    let walked = Some(stream).filter(|_| archive::may_be_archive(&start));
+    let walked = archive::may_be_archive(&start).then_some(stream);
     let inner = match walked.map(|stream| archive::walk(stream, &mut |member| archive::add(member, &mut within))) {
         None | Some(Ok(0) | Err(Unreadable::NoArchive)) => None,
         Some(Ok(_)) => {

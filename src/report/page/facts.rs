@@ -31,7 +31,7 @@ pub fn add(report: &Report, items: &mut Items, opening: Option<FactNumber>, sinc
     let mut chosen: Vec<Option<Option<FactNumber>>> = vec![None; record.facts.len()];
     let mut count = 0;
     for first in opening.into_iter().chain(wanted) {
-        let mut next = Some(first).filter(|_| count < MOST_FACTS);
+        let mut next = (count < MOST_FACTS).then_some(first);
         while let Some(fact) = next.filter(|fact| chosen[fact.0].is_none()) {
             next = cause(record, &record.facts[fact.0]).map(|it| number(record, it)).filter(|it| *it < fact);
             chosen[fact.0] = Some(next);

@@ -124,7 +124,7 @@ fn exit_before<'r>(model: &Model<'r>, start: &Entry) -> Option<(&'r Entry, i32)>
         next = entry.cause;
         match entry.fact.what {
             What::ContainerExited { .. } if entry.fact.completes_init_container() => {}
-            What::ContainerExited { code, .. } => return Some((entry, code)).filter(|_| !is_from_fault(model, entry)),
+            What::ContainerExited { code, .. } => return (!is_from_fault(model, entry)).then_some((entry, code)),
             What::FaultInjected { .. } | What::FaultEnded { .. } | What::Created { .. } => return None,
             _ => {}
         }

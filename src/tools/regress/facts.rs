@@ -147,7 +147,7 @@ impl<'r> Facts<'r> {
         decoder.take(MOST_BYTES).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
         let Saved { points, complete, kept } = match bytes.split_first() {
             Some((2, body)) => rmp_serde::from_slice(body).map_err(|error| error.to_string())?,
-            Some((1, body)) => format_1(body).map_err(|error| error.to_string())?,
+            Some((1, body)) => format_1(body)?,
             Some((version, _)) => {
                 return Err(format!("it has version {version}, this program reads versions 1 and 2"));
             }
@@ -166,10 +166,11 @@ impl<'r> Facts<'r> {
 }
 
 /// Reads version 1, which holds no names: the order and the types of these values are frozen.
-fn format_1(body: &[u8]) -> Result<Saved<'static>, postcard::Error> {
+fn format_1(body: &[u8]) -> Result<Saved<'static>, String> {
     type Point1 = (u64, Option<u32>, u32, Option<u64>);
     type Kept1 = (Vec<String>, Vec<Vec<u32>>, Vec<Vec<u32>>);
-    let (points, complete, (words, sentences, reasons)): (Vec<Point1>, bool, Kept1) = postcard::from_bytes(body)?;
+    let (points, complete, (words, sentences, reasons)): (Vec<Point1>, bool, Kept1) =
+        postcard::from_bytes(body).map_err(|_| "its data is cut off or malformed")?;
     let point = |(at, cause, mark, revision)| Point { at: Duration::from_nanos(at), cause, mark, revision };
     let points = points.into_iter().map(point).collect();
     Ok(Saved { points, complete, kept: Kept { words, sentences, reasons } })

@@ -31,7 +31,7 @@ fn calls(answer: &Answer, most: usize) -> Vec<String> {
     }
     let of_service = |finding: &Finding| {
         let About::Object(key) = &finding.subject else { return None };
-        let name = Some(path_name(key)).filter(|_| finding.would_be == Class::NoEndpoint)?;
+        let name = (finding.would_be == Class::NoEndpoint).then(|| path_name(key))?;
         let callers = line_of(&finding.callers, is_verbose);
         let uncalled = finding.has_no_known_caller.then(|| format!("what depends on {name} is not known"));
         uncalled.or((!callers.is_empty()).then(|| format!("the loss of {name} reaches {callers}")))

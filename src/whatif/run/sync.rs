@@ -49,9 +49,9 @@ impl Simulation<'_> {
         let mut progress = vec![Progress::Waiting; schedule.stages.len()];
         while progress.iter().any(|it| *it != Progress::Passed) && self.run.now() < limit {
             let due = self.due_stages(&progress);
+            let stages = Vec::from_iter(due.iter().map(|stage| &schedule.stages[*stage]));
             for batch in 0..schedule.stages[0].batches.len() {
-                let steps =
-                    Vec::from_iter(due.iter().flat_map(|stage| &schedule.stages[*stage].batches[batch]).copied());
+                let steps = Vec::from_iter(stages.iter().flat_map(|stage| &stage.batches[batch]).copied());
                 self.run_steps(&steps, limit)?;
             }
             for stage in due {

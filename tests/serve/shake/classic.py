@@ -178,7 +178,7 @@ def main() -> None:
             for site in listed["items"]:
                 handle(site)
             send("GET", f"{SITES}?watch=1&resourceVersion={listed['metadata']['resourceVersion']}").readline()
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             time.sleep(0.1)
 
 

@@ -116,7 +116,7 @@ fn review_part(schema: &Value, path: &str, around: Around, found: &mut Vec<Viola
     let count = |limit: &str| Some(around.count?.saturating_mul(schema[limit].as_u64()?));
     let in_map = Around { count: count("maxProperties"), ..around };
     review_part(&schema["additionalProperties"], &format!("{path}.additionalProperties"), in_map, found);
-    let unkeyed = around.unkeyed.or(Some(path).filter(|_| schema["x-kubernetes-list-type"] != "map"));
+    let unkeyed = around.unkeyed.or((schema["x-kubernetes-list-type"] != "map").then_some(path));
     review_part(
         &schema["items"],
         &format!("{path}.items"),

@@ -61,7 +61,7 @@ pub enum EtcdOutput<T> {
 /// every request needs are therefore stored together, and the others are boxed.
 #[derive(Clone)]
 pub struct EtcdClient<T> {
-    endpoints: SmallVec<[Endpoint; 3]>,
+    endpoints: SmallVec<Endpoint, 3>,
     stream: Box<Stream>,
     started: bool,
     /// Indexes of the endpoints that get the next request and the next heartbeat of a node.

@@ -114,7 +114,7 @@ struct Caches {
 struct Similar {
     last: Option<Time>,
     /// The hashes of their messages, the oldest first.
-    messages: smallvec::SmallVec<[u64; 2]>,
+    messages: smallvec::SmallVec<u64, 2>,
 }
 
 /// The Event object that counts equal or combined events.

@@ -18,14 +18,14 @@ pub const VERSION: u8 = 1;
 #[derive(Debug, PartialEq, Eq)]
 pub enum CodecError {
     Version(Option<u8>),
-    Malformed(String),
+    Malformed,
 }
 
 impl std::fmt::Display for CodecError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             CodecError::Version(found) => write!(f, "the frame has version {found:?}, expected {VERSION}"),
-            CodecError::Malformed(why) => write!(f, "the frame is malformed: {why}"),
+            CodecError::Malformed => write!(f, "the frame is cut off or malformed"),
         }
     }
 }
@@ -34,13 +34,15 @@ impl std::error::Error for CodecError {}
 
 /// Encodes a message as a frame.
 pub fn encode(message: &Message) -> Vec<u8> {
-    postcard::to_extend(message, vec![VERSION]).expect("encoding a message cannot fail")
+    let mut frame = vec![VERSION];
+    postcard::to_extend(message, &mut frame).expect("encoding a message cannot fail");
+    frame
 }
 
 /// Decodes a frame. Returns an error if its version is not [`VERSION`] or its body is malformed.
 pub fn decode(frame: &[u8]) -> Result<Message, CodecError> {
     match frame.split_first() {
-        Some((&VERSION, body)) => postcard::from_bytes(body).map_err(|error| CodecError::Malformed(error.to_string())),
+        Some((&VERSION, body)) => postcard::from_bytes(body).map_err(|_| CodecError::Malformed),
         other => Err(CodecError::Version(other.map(|(version, _)| *version))),
     }
 }

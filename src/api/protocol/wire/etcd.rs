@@ -8,7 +8,7 @@ use std::sync::Arc;
 use clustersim_base::{Cause, Duration, Index, Revision, Term, stable_hash};
 use clustersim_objects::Object;
 use serde::{Deserialize, Serialize};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::address::Member;
 use super::raft::{Configuration, ConfigurationChange};
@@ -300,14 +300,14 @@ pub enum SortTarget {
 }
 
 /// The operations of one branch of a transaction, usually one.
-pub type Ops = SmallVec<[Op; 1]>;
+pub type Ops = SmallVec<Op, 1>;
 /// The results of a branch's operations, in the same order.
-pub type Answers = SmallVec<[OpAnswer; 1]>;
+pub type Answers = SmallVec<OpAnswer, 1>;
 
 /// A transaction: does `then` if all comparisons hold, and `otherwise` if not.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Txn {
-    pub compares: SmallVec<[Compare; 1]>,
+    pub compares: SmallVec<Compare, 1>,
     pub then: Ops,
     pub otherwise: Ops,
 }
@@ -380,7 +380,7 @@ impl Compare {
 impl Txn {
     /// A transaction that does `op` without a condition.
     pub fn unconditional(op: Op) -> Txn {
-        Txn { compares: SmallVec::new(), then: smallvec![op], otherwise: Ops::new() }
+        Txn { compares: SmallVec::new(), then: [op].into(), otherwise: Ops::new() }
     }
 
     /// A transaction that creates the key if it is absent, and otherwise reads it.
@@ -392,11 +392,7 @@ impl Txn {
     /// absent), and otherwise reads the key.
     pub fn if_unchanged(key: StoreKey, revision: Revision, op: Op) -> Txn {
         let compare = Compare::one(key.clone(), CompareTarget::ModRevision(revision), CompareResult::Equal);
-        Txn {
-            compares: smallvec![compare],
-            then: smallvec![op],
-            otherwise: smallvec![Op::Range(Range::one(key).into())],
-        }
+        Txn { compares: [compare].into(), then: [op].into(), otherwise: [Op::Range(Range::one(key).into())].into() }
     }
 
     pub fn is_read_only(&self) -> bool {

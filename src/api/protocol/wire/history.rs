@@ -7,7 +7,7 @@
 
 use clustersim_base::{Duration, Revision};
 use serde::{Deserialize, Serialize};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::address::Member;
 use super::etcd::{KeyRange, LeaseId, StoreKey, Value, WatchEvent};
@@ -55,7 +55,8 @@ impl Written {
         let number = self.0.to_le_bytes();
         let size = (size as usize).max(number.len());
         // Stay on the stack for small values, because a run has millions of them.
-        let mut bytes: SmallVec<[u8; 64]> = smallvec![0; size];
+        let mut bytes: SmallVec<u8, 64> = SmallVec::new();
+        bytes.resize(size, 0);
         bytes[..number.len()].copy_from_slice(&number);
         Value::bytes(&bytes)
     }
@@ -105,7 +106,7 @@ impl Operation {
 }
 
 /// The steps of a branch, usually one or two.
-pub type Steps = SmallVec<[Step; 2]>;
+pub type Steps = SmallVec<Step, 2>;
 
 /// One step of a branch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

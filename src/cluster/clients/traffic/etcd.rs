@@ -26,7 +26,7 @@ use clustersim_protocol::wire::etcd::{
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::history::{self, HistoryEvent, Key, OperationId, Outcome, Step, Written};
 use clustersim_protocol::wire::{Actor, Address, Input, Member, Outbox, ServerMessage};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// The settings of a client.
 #[derive(Clone, Debug, PartialEq)]
@@ -176,7 +176,7 @@ pub struct Client {
     number: u32,
     /// The counts by second, with the start of each second: the current one, and earlier ones with
     /// operations in flight.
-    buckets: SmallVec<[(Time, Bucket); 1]>,
+    buckets: SmallVec<(Time, Bucket), 1>,
     /// The last known value of each key, and the revision that wrote it (zero if the key is
     /// absent).
     known: Map<u32, (Option<Written>, Revision)>,
@@ -307,7 +307,7 @@ impl Client {
         if get || (serializable && !range) {
             let range = Range { serializable: !get, ..Range::one(self.text(key)) };
             let operation = history::Operation {
-                then: smallvec![Step::Read(key)],
+                then: [Step::Read(key)].into(),
                 serializable: !get,
                 ..history::Operation::default()
             };
@@ -318,11 +318,11 @@ impl Client {
             let (op, step) = self.put(key);
             (
                 Operation::Txn(Txn::unconditional(op).into()),
-                history::Operation { then: smallvec![step], ..history::Operation::default() },
+                history::Operation { then: [step].into(), ..history::Operation::default() },
             )
         } else if delete {
             let op = Op::delete(KeyRange::One(self.text(key)));
-            let operation = history::Operation { then: smallvec![Step::Delete(key)], ..history::Operation::default() };
+            let operation = history::Operation { then: [Step::Delete(key)].into(), ..history::Operation::default() };
             (Operation::Txn(Txn::unconditional(op).into()), operation)
         } else {
             self.txn(key)

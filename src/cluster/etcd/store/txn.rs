@@ -7,7 +7,7 @@ use clustersim_protocol::wire::etcd::{
     Answers, Compare, CompareResult, CompareTarget, EtcdError, KeyRange, LeaseId, Op, OpAnswer, PutOptions, StoreKey,
     Txn, Value,
 };
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::{Store, Version};
 
@@ -48,7 +48,7 @@ impl Store {
             })
         {
             self.put_key(key, search, Some(value), Some(LeaseId::default()), self.revision.next(), cause);
-            return Ok((true, if answers { smallvec![OpAnswer::Put { previous: None }] } else { Answers::new() }));
+            return Ok((true, if answers { [OpAnswer::Put { previous: None }].into() } else { Answers::new() }));
         }
         let mut branches = std::mem::take(&mut self.branches);
         branches.clear();

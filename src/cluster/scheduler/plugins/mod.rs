@@ -34,7 +34,7 @@ use std::sync::Arc;
 
 use clustersim_objects::Text;
 pub use node_resources::{Ignored, Strategy, WeightedResource};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::nodes::{NodeInfo, NodeTable, Slot};
 use super::pods::PodInfo;
@@ -101,7 +101,7 @@ pub enum FitResult {
 }
 
 /// Why a node is rejected. A pod that fits nowhere gets such a list for every node.
-pub type Reasons = SmallVec<[Text; 2]>;
+pub type Reasons = SmallVec<Text, 2>;
 
 /// Whether evicting pods from the node might help (`Unschedulable`) or not
 /// (`UnschedulableAndUnresolvable`).
@@ -117,11 +117,11 @@ impl FitResult {
     }
 
     pub(super) fn unschedulable(reason: impl Into<Text>) -> FitResult {
-        FitResult::Rejected { code: Code::Unschedulable, reasons: smallvec![reason.into()] }
+        FitResult::Rejected { code: Code::Unschedulable, reasons: [reason.into()].into() }
     }
 
     pub(super) fn unresolvable(reason: impl Into<Text>) -> FitResult {
-        FitResult::Rejected { code: Code::UnschedulableAndUnresolvable, reasons: smallvec![reason.into()] }
+        FitResult::Rejected { code: Code::UnschedulableAndUnresolvable, reasons: [reason.into()].into() }
     }
 }
 

@@ -73,7 +73,7 @@ impl Engine {
     ) {
         let is_gone = self.containers[at].is_gone;
         if !is_gone {
-            let statistics = self.statistics(at, Some(now).filter(|_| self.containers[at].is_connected()), before);
+            let statistics = self.statistics(at, self.containers[at].is_connected().then_some(now), before);
             self.served.outbox.line(connection, &statistics);
         }
         if streams && !is_gone {

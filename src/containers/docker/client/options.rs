@@ -174,7 +174,7 @@ impl Reader<'_> {
         }
         check.retries =
             value("health-retries")?.map_or(check.retries, |count| u32::try_from(count).unwrap_or(u32::MAX));
-        Ok(Some(check).filter(|_| !command.is_empty()))
+        Ok((!command.is_empty()).then_some(check))
     }
 
     fn config(&self, options: &Options) -> Result<Config, Refusal> {

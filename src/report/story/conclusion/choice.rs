@@ -24,10 +24,7 @@ pub fn of_pod(record: &Record, pod: &world::Pod) -> Option<&'static str> {
     let before = World::new(record, marked.at - Duration::from_nanos(1));
     let active: SortedMap<&Key, Pod> =
         before.pods_of(set).filter(|pod| pod.deleted.is_none()).map(|pod| (pod.key, rebuilt(pod))).collect();
-    let related: Vec<Pod> = match pod.owner {
-        Some(owner) => before.pods_of(owner).filter(|pod| pod.deleted.is_none()).map(rebuilt).collect(),
-        None => return None,
-    };
+    let related: Vec<Pod> = before.pods_of(pod.owner?).filter(|pod| pod.deleted.is_none()).map(rebuilt).collect();
     // The pods that the ReplicaSet deleted for the same reason were no alternatives.
     let deleted = |key: &Key| {
         record.facts.iter().any(|entry| {

@@ -267,7 +267,7 @@ impl<'r> Pod<'r> {
                 (known.is_running, known.exited) = (false, Some(entry));
                 let ran_for = known.started.map(|started| entry.at.since(started.at));
                 known.last_exit = Some(LastExit { exited: entry, hindered: known.hindered.take(), ran_for });
-                known.failed = known.failed.or(Some(entry).filter(|_| *code != 0));
+                known.failed = known.failed.or((*code != 0).then_some(entry));
             }
             What::ProbeFailed { .. } => self.unhealthy = Some(entry),
             What::Hindered { container: name, .. } => {

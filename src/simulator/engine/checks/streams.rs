@@ -24,7 +24,7 @@ use crate::engine::checks::{Breach, breach};
 #[derive(Clone, Default)]
 pub struct Streams {
     /// A connection has at most about a dozen streams. That of a kubelet has two.
-    streams: Map<Conn, SmallVec<[Stream; 2]>>,
+    streams: Map<Conn, SmallVec<Stream, 2>>,
     /// Whether to keep what each stream requested. It is only needed to compare streams with a
     /// history.
     full: bool,

@@ -80,6 +80,6 @@ fn written(verb: &Verb) -> Option<Key> {
         Verb::Create { object } | Verb::Update { object, .. } => Some(object.key()),
         Verb::Patch { key, .. } | Verb::Delete { key, .. } => Some(key.clone()),
         Verb::Bind { pod, .. } | Verb::Evict { pod, .. } => Some(pod.clone()),
-        Verb::Submit(submission) => Some(submission.key.clone()).filter(|_| !submission.is_dry_run),
+        Verb::Submit(submission) => (!submission.is_dry_run).then(|| submission.key.clone()),
     }
 }

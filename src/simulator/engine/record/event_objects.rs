@@ -79,7 +79,7 @@ impl EventObject {
 }
 
 /// The correlators of a process, by the component's name.
-type Correlators = SmallVec<[(Name, Correlator); 1]>;
+type Correlators = SmallVec<(Name, Correlator), 1>;
 
 /// Receives the events that components report, and keeps the Event objects.
 #[derive(Clone, Default)]

@@ -99,10 +99,9 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
             format!("new pods of {name} have readiness gates"),
             "the controller that sets them is not modelled",
         )
-    } else if let Some(rule) = Undecided::of(object).filter(|_| creates) {
-        (Risk::CustomController, format!("new pods of {name} {}", rule.predicate()), rule.gap())
     } else {
-        return None;
+        let rule = Undecided::of(object).filter(|_| creates)?;
+        (Risk::CustomController, format!("new pods of {name} {}", rule.predicate()), rule.gap())
     };
     Some(Finding::unknown(risk, key, summary, cause))
 }

@@ -47,7 +47,7 @@ impl RuntimeMaker {
         let runtime = ContainerEngine::new(node.machine, block, self.times.clone(), store, stream);
         let limits = |resource: Resource| {
             let (most, alarm) = plan.timings.kubelet.eviction.limits(&node.shape, resource);
-            (resource, UsageLimits { most: Some(most).filter(|_| resource == Resource::Memory), alarm })
+            (resource, UsageLimits { most: (resource == Resource::Memory).then_some(most), alarm })
         };
         let limits: Vec<_> = self.used.iter().copied().map(limits).collect();
         let cores = node.shape.capacity.get("cpu").map_or(u64::MAX, |cpu| cpu.milli_value().unsigned_abs());

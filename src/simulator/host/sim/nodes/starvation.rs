@@ -93,7 +93,7 @@ impl SimHost {
                 return None;
             }
             let node = self.starvations.nodes.get_mut(&id)?;
-            (node.starved, node.relieved_at) = (None, Some(now).filter(|_| lack == Lack::Cpu));
+            (node.starved, node.relieved_at) = (None, (lack == Lack::Cpu).then_some(now));
             return Some((What::Relieved, cause));
         }
         let mut possible = [Lack::Memory, Lack::Cpu].into_iter().filter(|lack| *lack == Lack::Memory || !rests);
