@@ -229,7 +229,7 @@ pub fn command() -> Command {
 }
 
 fn run(words: &[OsString]) -> Outcome {
-    // Each container of a real run starts with this command, and would spend most of that on the grammar.
+    // Each container of a real run starts here, and would spend most of its start on the grammar.
     if matches!(words, [_, verb] if verb == "payload") {
         return real::Payload::default().run();
     }

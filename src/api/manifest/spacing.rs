@@ -76,6 +76,10 @@ fn repaired(text: &str) -> Option<String> {
                 let is_alone = line[..at].trim_end().ends_with([',', '[', ':']) || line[..at].trim().is_empty();
                 line.replace_range(at..=at, if is_alone { "'-'" } else { return None });
             }
+            // A scenario keeps its Compose file as JSON, whose texts may have such characters.
+            "found unprintable character" if serde_json::from_str::<serde_json::Value>(&whole).is_ok() => {
+                return Some(with_escapes(&whole));
+            }
             // These errors occur only outside brackets, so they are not those of a missing `]`.
             "mapping values are not allowed in this context"
             | "while parsing a block mapping, did not find expected key"
@@ -88,6 +92,18 @@ fn repaired(text: &str) -> Option<String> {
         }
     }
     None
+}
+
+/// JSON with an escape for each character that only JSON allows in a text.
+fn with_escapes(json: &str) -> String {
+    let mut escaped = String::new();
+    for sign in json.chars() {
+        match sign {
+            '\u{7f}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}' => escaped += &format!("\\u{:04x}", u32::from(sign)),
+            _ => escaped.push(sign),
+        }
+    }
+    escaped
 }
 
 /// Whether a bracket is open at the end of the line before this one, or opens in it.
@@ -129,6 +145,13 @@ mod tests {
             let manifests = crate::parse("pod.yaml", text.as_bytes(), Syntax::Yaml).unwrap();
             assert_eq!(manifests[0].to_json(), json!({"a": {"b": expected}}), "{text}");
         }
+    }
+
+    #[test]
+    fn a_compose_file_in_json_may_have_any_character() {
+        let whole = json!({ "a": "\u{7f}\u{9b}\u{ffff}" });
+        let documents = parse_compose("compose.yaml", whole.to_string().as_bytes(), &mut Errors::default()).unwrap();
+        assert_eq!(documents[0].root.to_json(), whole);
     }
 
     #[test]

@@ -86,7 +86,8 @@ pub struct Validate {
     #[command(flatten)]
     exact: super::exact::Exactness,
     /// The folder to write validation.csv, validation.json, validation.png and the profile to. A
-    /// folder that you name also gets the journals of the last run. Default: output/NAME-validation.
+    /// folder that you name also gets the journals of the last run. Default:
+    /// output/NAME-validation.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Write no files.
