@@ -21,7 +21,7 @@ pub struct Coverage {
 }
 
 /// The labels that each pod of a Service or budget must have.
-fn required(selecting: &Object) -> Vec<(&Name, &Name)> {
+pub fn required(selecting: &Object) -> Vec<(&Name, &Name)> {
     let of_service = selecting.as_service().into_iter().flat_map(|service| service.spec.selector.iter());
     let budget = selecting.as_pod_disruption_budget().and_then(|budget| budget.spec.selector.as_ref());
     of_service.chain(budget.into_iter().flat_map(|selector| selector.required())).collect()
@@ -30,8 +30,12 @@ fn required(selecting: &Object) -> Vec<(&Name, &Name)> {
 impl Coverage {
     pub fn new(edit: &Edit) -> Coverage {
         let object = |key: &Key| Some(Arc::clone(&edit.after.get(key).or(edit.before.get(key))?.object));
-        let mut samples: Vec<_> =
-            edit.owners.iter().filter_map(|(pod, owner)| Some((owner.clone(), object(pod)?))).collect();
+        let mut samples = Vec::new();
+        for (pod, owner) in edit.owners {
+            // The replacement pod of a StatefulSet has the name of the old one.
+            let versions = [edit.before.get(pod), edit.after.get(pod)].into_iter().flatten();
+            samples.extend(versions.map(|stored| (owner.clone(), Arc::clone(&stored.object))));
+        }
         samples.dedup_by(|a, b| a.0 == b.0 && a.1.pod_labels() == b.1.pod_labels());
         let selecting = edit.all(Kind::Service).chain(edit.all(Kind::PodDisruptionBudget));
         let selecting: Vec<_> = selecting.filter_map(|(key, _)| object(key)).collect();

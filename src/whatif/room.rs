@@ -40,6 +40,19 @@ impl<'o> Room<'o> {
         (0..2).flat_map(|half| self.unplaced(replaced, &Vec::from_iter(others().skip(half).step_by(2)))).collect()
     }
 
+    /// The new pods that don't fit twice. Half of a few nodes says little about their room.
+    pub(crate) fn unplaced_if_doubled<'p>(&self, new: &[&'p Pod]) -> Vec<&'p Pod> {
+        let mut twins = Vec::new();
+        for pod in new {
+            let mut twin = (*pod).clone();
+            twin.meta.name = format!("{}-twin", pod.meta.name).into();
+            twins.push(twin);
+        }
+        let all = Vec::from_iter(new.iter().copied().chain(&twins));
+        let unplaced = SortedSet::from_iter(self.unplaced(&all, &self.nodes).into_iter().map(|pod| &pod.meta.uid));
+        new.iter().copied().filter(|pod| unplaced.contains(&pod.meta.uid)).collect()
+    }
+
     /// Returns the pods whose successors fit on none of the `nodes`. No pod is preempted.
     pub fn unplaced<'p>(&self, replaced: &[&'p Pod], nodes: &[Arc<Object>]) -> Vec<&'p Pod> {
         let gone: SortedSet<&Name> = replaced.iter().map(|pod| &pod.meta.uid).collect();

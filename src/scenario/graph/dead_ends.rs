@@ -16,7 +16,7 @@ use clustersim_simulator::engine::plan::symptom::{Mismatch, Symptom, Trouble};
 use super::Graph;
 
 /// Labels that controllers add to the pods that they create.
-pub(crate) const OF_CONTROLLERS: [&str; 9] = [
+pub const OF_CONTROLLERS: [&str; 9] = [
     POD_INDEX_LABEL,
     "batch.kubernetes.io/controller-uid",
     "batch.kubernetes.io/job-completion-index",

@@ -31,8 +31,7 @@ use clustersim_objects::Key;
 pub use crate::file::{Evidence, Necessity};
 pub use application::{Application, has_entries, is_exposed};
 pub use cycles::Cycle;
-pub(crate) use dead_ends::OF_CONTROLLERS;
-pub use dead_ends::{Extent, dead_ends};
+pub use dead_ends::{Extent, OF_CONTROLLERS, dead_ends};
 pub use settings::Mention;
 pub use written::short_name;
 

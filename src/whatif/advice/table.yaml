@@ -76,7 +76,7 @@
       advice: "set maxUnavailable: {to}, so that an old pod goes first"
       title: let a rollout end one old pod first, to make room
       asks: sparePod
-      safeUnread: [severalPods]
+      safe: [severalPods]
       to: [1]
       with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: $to } } }
     - name: rollingUpdate

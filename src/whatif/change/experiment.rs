@@ -174,6 +174,8 @@ pub struct Experiment {
     pub progress: Arc<Progress>,
     /// If the answer shows this seed, it keeps the record of its run for the page.
     pub keeps_record_of: Option<u64>,
+    /// The cluster, for a question with other changes.
+    pub(crate) source: Arc<Source>,
     pub(crate) inputs: Arc<Inputs>,
     /// The parts of imported NodePools that are not simulated as they are written.
     pub(crate) pool_doubts: Vec<String>,
@@ -300,6 +302,7 @@ impl Experiment {
             earlier_warnings,
             progress: Arc::default(),
             keeps_record_of: None,
+            source: Arc::new(source.clone()),
             inputs: Arc::new(inputs),
             pool_doubts,
             gaps,

@@ -2,9 +2,10 @@
 //! applies the safe fixes and asks again, and does the same with those that need a decision.
 //!
 //! `broken` looks at the cluster as it is. `round` simulates the cases, and `verdicts` makes their
-//! table. `fixes` edits manifests, `doubts` says which edits become `questions`, and `bench` tries
-//! them in the cases within their `reach`. `rows` folds the findings, and [`patches`] and
-//! `component` make the files. [`CheckUp`] is also the format of `--json`.
+//! table. `weaknesses` finds the harm that is due to the cluster, and `more_nodes` tries a remedy.
+//! `fixes` edits manifests, `doubts` says which edits become `questions`, and `bench` tries them in
+//! the cases within their `reach`. `rows` folds the findings, and [`patches`] and `component` make
+//! the files. [`CheckUp`] is also the format of `--json`.
 //!
 //! Invariants: the figures with the fixes come from runs with exactly the patches that are written,
 //! or from cases that those can't change. No cell of their table is worse than without them.
@@ -15,6 +16,7 @@ mod component;
 mod doubts;
 mod fixes;
 mod limits;
+mod more_nodes;
 pub mod patches;
 mod questions;
 mod reach;
@@ -22,6 +24,7 @@ mod round;
 mod rows;
 mod standard;
 mod verdicts;
+mod weaknesses;
 
 use std::sync::Arc;
 
@@ -41,6 +44,7 @@ pub use broken::Repair;
 pub use doubts::Doubt;
 use fixes::Manifests;
 pub use limits::Limits;
+pub use more_nodes::{Measure, TriedRemedy};
 use patches::Patch;
 pub use questions::{QUESTIONS, Question, Sign};
 use reach::Reach;
@@ -49,6 +53,7 @@ pub use round::{Round, Topic, TopicResult};
 use rows::{Consent, Proposals};
 pub use rows::{FixRow, LeftRow};
 pub use verdicts::{CLUSTER, Cell, Fate, WorkloadRow};
+pub use weaknesses::{Weakness, WeaknessRow};
 
 /// A fix that proves useless only after so many rounds stays. A harmful one never does.
 const REVISIONS: usize = 2;
@@ -66,6 +71,8 @@ pub struct CheckUp {
     /// What is wrong before any disruption, the gravest first.
     pub broken: Vec<Finding>,
     pub repairs: Vec<Repair>,
+    /// What is wrong with the cluster itself, the gravest first.
+    pub weaknesses: Vec<WeaknessRow>,
     pub now: Round,
     /// `None` without a fix.
     pub with_fixes: Option<Round>,
@@ -124,6 +131,9 @@ impl CheckUp {
             check_up.assumptions.push(sentence.to_owned());
         }
         threads.install(|| check_up.add_broken(cluster, &manifests))?;
+        for row in &mut check_up.weaknesses {
+            row.remedy = more_nodes::try_remedy(cluster, &check_up.now, row)?;
+        }
         Ok(Some(check_up))
     }
 
@@ -176,6 +186,7 @@ impl CheckUp {
             unmatched,
             broken: Vec::new(),
             repairs: Vec::new(),
+            weaknesses: weaknesses::rows(&now),
             questions: Vec::new(),
             with_questions: None,
             limits: Limits::new(manifests, &now),
@@ -199,7 +210,13 @@ fn revise(
     proposals.add(now, manifests, true);
     let trial = Rounds::trial(cluster, seeds, now, proposals.gravest_cases(SAMPLE));
     let mut rounds = 0;
+    let is_short_of_nodes = now.is_short_of_nodes();
     while !proposals.is_empty() {
+        // On full nodes, chance decides whose pods lack room, so each round blames another fix.
+        if is_short_of_nodes && rounds == REVISIONS {
+            proposals.withdraw_all();
+            break;
+        }
         rounds += 1;
         let fixed = proposals.applied();
         let reach = Reach::new(cluster, manifests, &fixed, proposals.consent);

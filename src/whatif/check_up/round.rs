@@ -2,11 +2,13 @@
 
 use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::Key;
+use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
 use super::reach::Reach;
 use super::standard;
 use super::verdicts::{self, WorkloadRow};
+use super::weaknesses::Layout;
 use crate::NoAnswer;
 use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
@@ -53,6 +55,10 @@ impl Topic {
             requests::end_needless(cluster, &mut common.plan);
             common.standard = &standard::OF_LOSSES;
         }
+        if self == Topic::NodeDrain && !cluster.question.force {
+            common.question.force = true;
+            common.standard = &standard::OF_DRAINS;
+        }
         let has_default_limit = cluster.question.autoscaled_limit.is_some();
         if self == Topic::Restart && has_default_limit {
             common.question.limit = common.question.limit.max(PER_POD * cluster.plan.nodes.len() as u64);
@@ -95,6 +101,8 @@ pub struct Round {
     /// The cycles of calls that never start cold.
     #[serde(skip)]
     pub(crate) cycles: Vec<Finding>,
+    #[serde(skip)]
+    pub(super) layout: Layout,
 }
 
 impl Round {
@@ -105,8 +113,13 @@ impl Round {
         earlier: Option<(&Round, &Reach)>,
         report: &(dyn Fn(&TopicResult) + Sync),
     ) -> Result<Round, NoAnswer> {
-        let mut round =
-            Round { verdict: Verdict::NoHarmFound, topics: Vec::new(), workloads: Vec::new(), cycles: Vec::new() };
+        let mut round = Round {
+            verdict: Verdict::NoHarmFound,
+            topics: Vec::new(),
+            workloads: Vec::new(),
+            cycles: Vec::new(),
+            layout: Layout::new(&cluster.plan),
+        };
         for topic in Topic::ALL {
             let Some(survey) = topic.survey(cluster) else { continue };
             let kept = earlier.and_then(|(round, reach)| Some(reach.kept(round.topic(topic)?, &survey, seeds)));
@@ -145,6 +158,19 @@ impl Round {
 
     pub(super) fn answer(&self, case: CaseId) -> &Answer {
         &self.topic(case.topic).expect("all rounds have the same topics").answers[case.number]
+    }
+
+    /// The node, zone or workload of a case.
+    pub(super) fn name_of(&self, case: CaseId) -> &str {
+        &self.topic(case.topic).expect("all rounds have the same topics").cases[case.number].name
+    }
+
+    /// The options with which a single question shows a finding of a case.
+    pub(super) fn option(&self, case: CaseId, finding: &Finding) -> String {
+        let option = self.survey(case).option(case.number);
+        let is_refusal = |it: &Finding| it.remedy == Some(Remedy::DrainForce.into());
+        let needs_force = !is_refusal(finding) && self.answer(case).findings.iter().any(is_refusal);
+        if needs_force { format!("{option} --drain-force") } else { option }
     }
 
     pub(crate) fn survey(&self, case: CaseId) -> &Survey {

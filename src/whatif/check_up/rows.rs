@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::mem::discriminant;
 
+use clustersim_analysis::mechanisms::MechanismKind;
 use clustersim_analysis::model::path_name;
 use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind};
@@ -12,7 +13,7 @@ use serde::Serialize;
 
 use super::fixes::Manifests;
 use super::patches::Patch;
-use super::{CaseId, Round, Topic};
+use super::{CaseId, Round, Topic, Weakness};
 use crate::advice::fix::Fix;
 use crate::advice::fix::RowName;
 use crate::advice::instead::Instead;
@@ -52,6 +53,9 @@ pub struct LeftRow {
     pub objects: Vec<String>,
     /// Whether the cluster without the fixes has none of these findings.
     pub is_new: bool,
+    /// The weakness of the cluster that explains them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub due_to: Option<Weakness>,
     #[serde(skip)]
     pub(crate) case: Option<CaseId>,
 }
@@ -139,13 +143,15 @@ impl<'m> Proposals<'m> {
     pub fn add(&mut self, round: &Round, manifests: &Manifests, is_of_first_round: bool) -> bool {
         let known = self.fixes.len();
         let counts = count_harms(round);
+        let is_short_of_nodes = round.is_short_of_nodes();
         for (case, finding) in by_gravity(round, false) {
-            if finding.class.verdict() > Verdict::Harm {
+            let takes_all = matches!(round.weakness_of(case, finding), Some(Weakness::OneNode | Weakness::OneZone));
+            if finding.class.verdict() > Verdict::Harm || takes_all {
                 continue;
             }
             for harm in harms(case.topic, finding) {
                 let mut fixes = manifests.fixes_for(finding, &harm.object);
-                fixes.retain(|fix| self.is_wanted(fix));
+                fixes.retain(|fix| self.is_wanted(fix) && !(is_short_of_nodes && fix.adds_pods()));
                 for fix in fixes {
                     let reason = || Reason { cases: counts[&harm], gravest: finding.clone(), case, is_of_first_round };
                     self.fixes.entry(fix).or_default().entry(harm.clone()).or_insert_with(reason);
@@ -154,6 +160,10 @@ impl<'m> Proposals<'m> {
         }
         self.tried.extend(self.fixes.keys().cloned());
         self.fixes.len() > known
+    }
+
+    pub fn withdraw_all(&mut self) {
+        self.fixes.clear();
     }
 
     /// Withdraws the fixes of these workloads. One that gets no further replica may lack the room
@@ -293,7 +303,7 @@ impl FixRow {
             found: 0,
             removed: 0,
             gravest: reason.gravest.clone(),
-            option: round.survey(reason.case).option(reason.case.number),
+            option: round.option(reason.case, &reason.gravest),
             files: Vec::new(),
             case: reason.is_of_first_round.then_some(reason.case),
         }
@@ -320,7 +330,9 @@ pub(super) fn left(last: &Round, first: &Round) -> Vec<LeftRow> {
     let of_cases = by_gravity(last, true).into_iter().map(|(case, finding)| (Some(case), finding));
     let mut rows: Vec<LeftRow> = Vec::new();
     for (case, finding) in of_cases.chain(last.cycles.iter().map(|cycle| (None, cycle))) {
-        let place = rows.iter().position(|row| have_one_remedy(&row.gravest, finding)).unwrap_or(rows.len());
+        let due_to = case.and_then(|case| last.weakness_of(case, finding));
+        let is_its_row = |row: &LeftRow| row.due_to == due_to && have_one_remedy(&row.gravest, finding);
+        let place = rows.iter().position(is_its_row).unwrap_or(rows.len());
         if place == rows.len() {
             rows.push(LeftRow {
                 verdict: finding.class.verdict(),
@@ -328,20 +340,32 @@ pub(super) fn left(last: &Round, first: &Round) -> Vec<LeftRow> {
                 options: Vec::new(),
                 objects: Vec::new(),
                 is_new: true,
+                due_to,
                 case,
             });
         }
         let row = &mut rows[place];
         row.is_new &= case.is_some_and(|case| harms(case.topic, finding).iter().all(|it| !earlier.contains_key(it)));
         if let Some(case) = case {
-            push_new(&mut row.options, last.survey(case).option(case.number));
+            push_new(&mut row.options, last.option(case, finding));
         }
         for name in about(finding) {
             push_new(&mut row.objects, name);
         }
     }
+    if first.is_short_of_nodes() {
+        for finding in rows.iter_mut().map(|row| &mut row.gravest).filter(|finding| asks_for_pods(finding)) {
+            finding.instead = finding.instead.take().map(|advice| format!("add nodes first; then {advice}"));
+        }
+    }
     rows.order_by_key(|row| row.gravest.gravity());
     rows
+}
+
+/// Whether the advice of a finding is to run more pods.
+fn asks_for_pods(finding: &Finding) -> bool {
+    finding.mechanism == Some(MechanismKind::OnlyPod)
+        || finding.remedy.as_ref().and_then(Instead::fix).is_some_and(Fix::adds_pods)
 }
 
 fn have_one_remedy(one: &Finding, other: &Finding) -> bool {

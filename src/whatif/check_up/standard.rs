@@ -9,16 +9,21 @@ use clustersim_analysis::model::path_name;
 use clustersim_objects::{Key, Kind};
 
 use crate::advice::safety::{CACHES, is_store_without_claim};
+use crate::judge::drains::{add_refusals, add_unevicted};
 use crate::judge::members::excuse_members;
 use crate::judge::{About, Class, Explanation, Finding, Merging, Risk, Standard, operators, present};
 use crate::run::ObservedRun;
 
-/// For drains and restarts.
+/// For restarts, and for drains if the user has passed `--drain-force`.
 pub const OF_CHANGES: Standard = Standard {
     excuses: &[excuse_members],
-    corrections: &[drop_repetitions, trust_passive_operators, add_emptied_stores],
+    corrections: &[drop_repetitions, trust_passive_operators, add_emptied_stores, add_unevicted],
     ignores_passing_harm: false,
 };
+
+/// A refused drain would show nothing about the other pods of its node, so each drain is forced.
+pub const OF_DRAINS: Standard =
+    Standard { corrections: &[add_emptied_stores, add_unevicted, add_refusals], ..OF_CHANGES };
 
 /// Each loss fails requests until it is noticed, and ignores budgets. No manifest helps.
 pub const OF_LOSSES: Standard = Standard {

@@ -8,7 +8,7 @@ use clustersim_base::{Duration, Order, SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind, Object};
 use serde::Serialize;
 
-use super::{Round, Topic};
+use super::{Round, Topic, Weakness};
 use crate::answer::Verdict;
 use crate::change::experiment::Experiment;
 use crate::judge::{About, Class, FOR_GOOD, Finding, Risk};
@@ -52,6 +52,9 @@ pub struct Cell {
     pub fate: Fate,
     /// Whether it blocks a drain or its restart, whatever else happens to it.
     pub blocks: bool,
+    /// The weakness of the cluster that makes the result worse than the workload's own.
+    #[serde(rename = "dueTo", skip_serializing_if = "Option::is_none")]
+    pub due_to: Option<Weakness>,
 }
 
 #[derive(Serialize)]
@@ -60,6 +63,9 @@ pub struct WorkloadRow {
     pub name: String,
     #[serde(flatten)]
     pub cells: SortedMap<Topic, Cell>,
+    /// The cells without the findings that weaknesses of the cluster explain.
+    #[serde(skip)]
+    pub(crate) own: SortedMap<Topic, Cell>,
     /// The finding behind each cell that has one.
     #[serde(skip)]
     pub(crate) findings: SortedMap<Topic, Finding>,
@@ -109,6 +115,26 @@ impl Fate {
 }
 
 impl Cell {
+    fn add(&mut self, fate: Fate) {
+        self.blocks |= fate == Fate::Blocked;
+        self.fate = self.fate.max(fate);
+    }
+
+    fn worst_of(cells: &SortedMap<Topic, Cell>) -> Cell {
+        let fate = cells.values().map(|cell| cell.fate).max().unwrap_or_default();
+        Cell { fate, blocks: cells.values().any(|cell| cell.blocks), due_to: None }
+    }
+
+    pub(crate) fn verdict(self) -> Verdict {
+        if self.blocks { Verdict::Blocked } else { self.fate.verdict() }
+    }
+
+    /// A sort key. Everybody expects a single pod to go down with its node, but a lost majority is
+    /// news.
+    pub(crate) fn gravity(self) -> impl Ord + use<> {
+        (self.verdict(), self.fate != Fate::LostMajority, Reverse(self.fate))
+    }
+
     /// Numbers vary with the places of the pods, so an outage is worse only if it is much longer.
     fn is_worse_than(self, old: Cell) -> bool {
         let is_graver = match (old.fate, self.fate) {
@@ -121,29 +147,39 @@ impl Cell {
 
 impl WorkloadRow {
     fn new(name: &str, fate: Fate, round: &Round) -> WorkloadRow {
-        let cells = round.topics.iter().map(|it| (it.topic, Cell { fate, blocks: false })).collect();
-        WorkloadRow { name: name.to_owned(), cells, findings: SortedMap::new() }
+        let cells = SortedMap::from_iter(round.topics.iter().map(|it| (it.topic, Cell { fate, ..Cell::default() })));
+        WorkloadRow { name: name.to_owned(), own: cells.clone(), cells, findings: SortedMap::new() }
     }
 
-    fn add(&mut self, topic: Topic, fate: Fate, finding: &Finding) {
+    fn add(&mut self, topic: Topic, finding: &Finding, weakness: Option<Weakness>) {
+        let fate = Fate::of(finding);
         let cell = self.cells.entry(topic).or_default();
-        cell.blocks |= fate == Fate::Blocked;
-        if fate > cell.fate {
-            cell.fate = fate;
+        if fate > cell.fate || (fate == cell.fate && weakness.is_none() && cell.due_to.is_some()) {
+            cell.due_to = weakness;
             self.findings.insert(topic, finding.clone());
         }
+        cell.add(fate);
+        if weakness.is_none() {
+            self.own.entry(topic).or_default().add(fate);
+        }
+    }
+
+    /// The worst that happens to it, apart from the weaknesses of the cluster.
+    pub(crate) fn own_worst(&self) -> Cell {
+        Cell::worst_of(&self.own)
+    }
+
+    /// Whether a weakness of the cluster hits it, and nothing else harms it.
+    pub(crate) fn suffers_only_from_cluster(&self) -> bool {
+        self.cells.values().any(|cell| cell.due_to.is_some()) && self.own_worst().verdict() > Verdict::Harm
     }
 
     pub(crate) fn has_judged_cell(&self) -> bool {
         self.cells.values().any(|cell| ![Fate::NotJudged, Fate::Unsure].contains(&cell.fate))
     }
 
-    pub fn worst(&self) -> Fate {
-        self.cells.values().map(|cell| cell.fate).max().unwrap_or_default()
-    }
-
     pub fn verdict(&self) -> Verdict {
-        if self.cells.values().any(|cell| cell.blocks) { Verdict::Blocked } else { self.worst().verdict() }
+        Cell::worst_of(&self.cells).verdict()
     }
 }
 
@@ -176,13 +212,12 @@ pub(super) fn rows(cluster: &Experiment, round: &Round) -> Vec<WorkloadRow> {
             for name in victims(finding, &objects) {
                 let name = owners.get(&name).cloned().unwrap_or(name);
                 let row = rows.entry(name.clone()).or_insert_with(|| WorkloadRow::new(&name, Fate::Ok, round));
-                row.add(case.topic, Fate::of(finding), finding);
+                row.add(case.topic, finding, round.weakness_of(case, finding));
             }
         }
     }
     let mut rows = Vec::from_iter(rows.into_iter().map(|(_, row)| row));
-    // Everybody expects a single pod to go down with its node. A lost majority is news.
-    rows.order_by_key(|row| (row.verdict(), row.worst() != Fate::LostMajority, Reverse(row.worst())));
+    rows.order_by_key(|row| Cell::worst_of(&row.cells).gravity());
     rows
 }
 
@@ -236,7 +271,7 @@ mod tests {
 
     #[test]
     fn a_new_blockage_is_worse_even_if_it_replaces_an_outage() {
-        let cell = |fate| Cell { fate, blocks: fate == Fate::Blocked };
+        let cell = |fate| Cell { fate, blocks: fate == Fate::Blocked, due_to: None };
         let down = |seconds| Fate::Down { seconds };
         for (was, is, expected) in [
             (Fate::StaysDown, Fate::Blocked, true),

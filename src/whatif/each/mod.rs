@@ -133,6 +133,11 @@ impl Survey {
         self.questions.len()
     }
 
+    /// The number of the question about this node, zone or workload.
+    pub(crate) fn number_of(&self, name: &str) -> Option<usize> {
+        self.questions.iter().position(|(own, _)| own == name)
+    }
+
     /// The experiment of one question.
     pub(crate) fn experiment(&self, number: usize) -> Experiment {
         self.experiment_of(&[number])

@@ -1,4 +1,4 @@
-//! Saves runs when a survey has many nodes. The ranking says where it did.
+//! Saves runs when a survey has many nodes or workloads. The ranking says where it did.
 //!
 //! - Of nodes that are *alike*, only the first is simulated.
 //! - Groups of nodes are *drained together*, in one run. That leaves less room and fewer ready pods
@@ -29,6 +29,8 @@ use crate::state;
 
 /// With fewer nodes, each gets runs of its own.
 pub(crate) const LEAST_NODES: usize = 21;
+/// With fewer workloads on fewer nodes, each is restarted in runs of its own.
+const LEAST_WORKLOADS: usize = 21;
 /// A group has at most this many nodes, and at most one in so many nodes of the cluster.
 pub(super) const MOST_TOGETHER: usize = 16;
 pub(super) const ONE_IN: usize = 10;
@@ -83,8 +85,12 @@ impl<'s> Shortcuts<'s> {
         }
         // Other changes, faults and steps would move the pods first.
         let is_still = common.changes.is_empty() && common.own_end.is_none();
-        let size = if survey.each == Each::Node { survey.questions() } else { common.plan.nodes.len() };
-        if survey.each != Each::Zone && size >= LEAST_NODES && is_still && !common.question.exact {
+        let is_large = match survey.each {
+            Each::Node => survey.questions() >= LEAST_NODES,
+            Each::Zone => false,
+            Each::Workload => common.plan.nodes.len() >= LEAST_NODES || survey.questions() >= LEAST_WORKLOADS,
+        };
+        if is_large && is_still && !common.question.exact {
             for (number, seed) in seeds.iter().enumerate() {
                 // The questions can start from this warm-up.
                 let first = survey.experiment(0);

@@ -13,7 +13,7 @@ use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_simulator::engine::remedy::Remedy;
 use rayon::prelude::*;
 
-use super::shortcuts::{self, FIRST_GROUPS, MOST_TOGETHER, ONE_IN, PODS_PER_NODE};
+use super::shortcuts::{self, FIRST_GROUPS, LEAST_NODES, MOST_TOGETHER, ONE_IN, PODS_PER_NODE};
 use super::{By, Case, Survey};
 use crate::NoAnswer;
 use crate::answer::Answer;
@@ -65,7 +65,7 @@ impl<'s> SideBySide<'s> {
             footprint.goes_alone |= !run.was_steady;
             if survey.by == By::Restart {
                 let workload = survey.restarted(planned);
-                footprint.goes_alone |= workload.kind().has_pod_per_node();
+                footprint.goes_alone |= workload.kind().has_pod_per_node() || run.unsettled.contains(&workload);
                 footprint.names.insert(path_name(&workload));
                 footprint.workloads.insert(workload.clone());
                 for pod in run.pods(&workload).filter(|pod| pod.is_active()) {
@@ -136,7 +136,12 @@ impl<'s> SideBySide<'s> {
     fn with_ample_room(&self, group: &[usize], room: &Room) -> Vec<usize> {
         let closed = group.iter().map(|number| self.survey.questions[*number].0.as_str()).collect();
         let pods = Vec::from_iter(group.iter().flat_map(|number| &self.footprints[*number].pods));
-        let unplaced: SortedSet<Key> = room.unplaced_on_a_half(&pods, &closed).into_iter().map(Pod::key).collect();
+        let unplaced = if room.nodes.len() < LEAST_NODES {
+            room.unplaced_if_doubled(&pods)
+        } else {
+            room.unplaced_on_a_half(&pods, &closed)
+        };
+        let unplaced: SortedSet<Key> = unplaced.into_iter().map(Pod::key).collect();
         let fits = |number: &usize| self.footprints[*number].pods.iter().all(|pod| !unplaced.contains(&pod.key()));
         group.iter().copied().filter(fits).collect()
     }

@@ -7,7 +7,7 @@ use clustersim_analysis::harms::{Class, Damage, Gravity};
 use clustersim_analysis::mechanisms::{Mechanism, MechanismKind};
 use clustersim_analysis::members::Remainder;
 use clustersim_analysis::model::path_name;
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_objects::{Key, Object};
 use clustersim_protocol::wire::Hindrance;
 use clustersim_simulator::engine::obstacle::Obstacle;
@@ -101,6 +101,9 @@ pub struct Finding {
     /// All rows that answer its mechanisms.
     #[serde(skip)]
     pub(crate) fixes: Vec<Fix>,
+    /// See [`Explanation::nodes_to_add`].
+    #[serde(skip)]
+    pub(crate) nodes_to_add: Option<SortedMap<Name, usize>>,
     /// The class that the finding has if the simulated cause is certain.
     #[serde(skip)]
     pub(crate) would_be: Class,
@@ -165,6 +168,7 @@ impl Finding {
             remedy: why.instead,
             mechanism: why.mechanism,
             fixes: why.fixes,
+            nodes_to_add: why.nodes_to_add,
             would_be,
             workloads: Vec::new(),
             entries: Vec::new(),
@@ -212,6 +216,7 @@ impl Finding {
         self.remedy = why.instead;
         self.mechanism = why.mechanism;
         self.fixes = why.fixes;
+        self.nodes_to_add = why.nodes_to_add;
     }
 
     /// Sets the risk in the name.
@@ -306,6 +311,9 @@ pub struct Explanation {
     pub is_unsure: bool,
     /// Whether it is known that time does not remove the cause.
     pub is_lasting: bool,
+    /// Set if pods stay Pending because the nodes are full: how many copies of which nodes would
+    /// make room. It is empty if they were not counted.
+    pub nodes_to_add: Option<SortedMap<Name, usize>>,
 }
 
 impl Explanation {

@@ -21,7 +21,7 @@ pub(crate) use effects::{Runs, describe, failing_anyway, operators, present};
 pub use finding::{About, Finding};
 pub(crate) use finding::{Explanation, FOR_GOOD, GivesWayTo};
 pub use merging::FailedEntry;
-pub(crate) use merging::{Merging, Standard, members};
+pub(crate) use merging::{Merging, Standard, drains, members};
 pub use names::FindingName;
 pub(crate) use names::{MAYBE, PROGRAM};
 pub use risks::Risk;

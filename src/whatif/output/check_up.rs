@@ -30,6 +30,8 @@ const MOST_WORKLOADS: usize = 40;
 pub const MOST_PAGES: usize = 12;
 
 const BROKEN: &str = "Broken now";
+const MAYBE_BROKEN: &str = "May be broken now";
+const WEAKNESSES: &str = "Weaknesses of the cluster";
 const SAFE: &str = "Safe to apply";
 const TO_DECIDE: &str = "For you to decide";
 
@@ -136,7 +138,10 @@ impl CheckUp {
         let share = |some: usize| {
             format!("{some} of {} {}", count(all, "workload"), if some == 1 || all == 1 { "is" } else { "are" })
         };
+        let has_other_harm = self.now.workloads.iter().any(|row| row.own_worst().verdict() <= Verdict::Harm)
+            || self.now.cycles.iter().any(|cycle| cycle.class.verdict() <= Verdict::Harm);
         let mut text = match (self.now.at_risk(), self.now.verdict) {
+            (0, _) if !self.weaknesses.is_empty() && !has_other_harm => "no other harm was found".to_owned(),
             (0, Verdict::NoHarmFound | Verdict::Unsure) if !has_judged => "no workload can be judged".to_owned(),
             (0, Verdict::NoHarmFound) => format!("{} ok", share(fine)),
             (0, Verdict::Unsure) => format!("{} ok, but not all is known", share(fine)),
@@ -146,11 +151,18 @@ impl CheckUp {
         if let Some(round) = self.with_fixes.as_ref().filter(|round| round.at_risk() < self.now.at_risk()) {
             text += &format!(", and {} with the safe patches", round.at_risk());
         }
-        if self.now.topic(Topic::NodeLoss).is_some_and(|losses| losses.cases.len() == 1) {
-            text = format!("the cluster has only one node; {text}");
+        if !self.weaknesses.is_empty() {
+            let weaknesses = Vec::from_iter(self.weaknesses.iter().map(|row| row.headline(self.nodes())));
+            text = format!("{}; {}{text}", listed(&weaknesses), if has_other_harm { "apart from that, " } else { "" });
         }
         if let Some(gravest) = self.broken.first() {
-            text = format!("today, {}; {text}", gravest.summary);
+            // The summary of any other unknown says what the dump shows.
+            let is_dump = self.now.topics[0].survey.common.plan.imported.is_some();
+            let is_guess =
+                gravest.class != gravest.would_be || (gravest.class.verdict() == Verdict::Unsure && !is_dump);
+            let today =
+                if is_guess { format!("{} may be broken", gravest.name.object) } else { gravest.summary.clone() };
+            text = format!("today, {today}; {text}");
         } else if !self.unhealthy_before.is_empty() {
             text = format!("the cluster is not healthy today; {text}");
         }
@@ -163,8 +175,42 @@ impl CheckUp {
         format!("{verdict} ({}): {}", count(self.seeds.len(), "seed"), self.summary())
     }
 
-    fn broken_now(&self) -> Vec<String> {
-        self.broken.iter().map(|finding| self.paragraphs_of_broken(finding).join("; ")).collect()
+    fn nodes(&self) -> usize {
+        self.now.topic(Topic::NodeLoss).map_or(0, |losses| losses.cases.len())
+    }
+
+    /// The paragraphs of each entry about what is broken, and then of those that are only guesses.
+    /// The workloads whose pods find no room share an entry.
+    fn broken_now(&self) -> [(&'static str, Vec<Vec<String>>); 2] {
+        [(BROKEN, false), (MAYBE_BROKEN, true)].map(|(title, is_guess)| {
+            let findings = self.broken.iter().filter(|it| (it.class.verdict() == Verdict::Unsure) == is_guess);
+            let (crowded, others): (Vec<_>, Vec<_>) = findings.partition(|it| it.nodes_to_add.is_some());
+            let mut entries = Vec::new();
+            if let Some((first, alike)) = crowded.split_first() {
+                let mut paragraphs = self.paragraphs_of_broken(first);
+                if !alike.is_empty() {
+                    paragraphs
+                        .insert(1, format!("likewise {}", some_of(alike.iter().map(|it| it.name.object.clone()))));
+                }
+                entries.push(paragraphs);
+            }
+            entries.extend(others.into_iter().map(|finding| self.paragraphs_of_broken(finding)));
+            (title, entries)
+        })
+    }
+
+    /// The same, with one line for each entry.
+    fn lines_of_broken(&self) -> [(&'static str, Vec<String>); 2] {
+        self.broken_now().map(|(title, entries)| (title, entries.iter().map(|entry| entry.join("; ")).collect()))
+    }
+
+    fn lines_of_weaknesses(&self) -> Vec<String> {
+        self.weaknesses.iter().map(|row| row.paragraphs(self.nodes(), MOST_NAMES).join("; ")).collect()
+    }
+
+    /// The findings that remain, apart from those for which a weakness of the cluster stands.
+    fn own_left(&self) -> impl Iterator<Item = &LeftRow> {
+        self.left.iter().filter(|row| !self.weaknesses.iter().any(|it| Some(it.weakness) == row.due_to))
     }
 
     fn paragraphs_of_broken(&self, finding: &Finding) -> Vec<String> {
@@ -250,16 +296,22 @@ impl CheckUp {
                 lines.extend(block);
             }
         };
-        let broken = self.broken.iter().map(|finding| titled("  -", &self.paragraphs_of_broken(finding)));
-        add(section(BROKEN, broken.collect(), most));
-        add(self.now.table_lines(most.max(FEW_WORKLOADS)));
+        for (title, entries) in self.broken_now() {
+            add(section(title, entries.iter().map(|entry| titled("  -", entry)).collect(), most));
+        }
+        let weaknesses = self
+            .weaknesses
+            .iter()
+            .map(|row| titled(&format!("  {:7}", word(row.verdict)), &row.paragraphs(self.nodes(), most)));
+        add(section(WEAKNESSES, weaknesses.collect(), usize::MAX));
+        add(self.now.table_lines(if verbose { None } else { Some(FEW_WORKLOADS) }));
         let fixes = (1..)
             .zip(&self.fixes)
             .map(|(number, row)| titled(&format!("  {number}."), &row.paragraphs(most, &self.patches)));
         add(section(SAFE, fixes.collect(), usize::MAX));
         let questions = self.questions.iter().map(|question| titled("  -", &self.paragraphs_of(question)));
         add([section(TO_DECIDE, questions.collect(), most), titled(" ", self.caution().as_slice())].concat());
-        let (doubts, harms): (Vec<_>, Vec<_>) = self.left.iter().partition(|row| row.verdict == Verdict::Unsure);
+        let (doubts, harms): (Vec<_>, Vec<_>) = self.own_left().partition(|row| row.verdict == Verdict::Unsure);
         for (title, rows) in [(self.title_of_left(), harms), ("Not judged", doubts)] {
             let rows = rows
                 .iter()
@@ -281,7 +333,7 @@ impl CheckUp {
     pub fn markdown(&self, command: &str) -> String {
         let fixes = Vec::from_iter(self.fixes.iter().map(|row| row.paragraphs(MOST_NAMES, &self.patches).join("; ")));
         let left =
-            Vec::from_iter(self.left.iter().map(|row| {
+            Vec::from_iter(self.own_left().map(|row| {
                 format!("{}: {}", word(row.verdict), row.paragraphs(MOST_NAMES, &self.questions).join("; "))
             }));
         let questions = self.questions.iter().map(|question| {
@@ -295,7 +347,10 @@ impl CheckUp {
             ("Assumed", self.assumptions.clone()),
         ];
         let mut blocks = vec![format!("### {}", escaped(&self.headline()))];
-        blocks.extend(markdown::list(BROKEN, &self.broken_now()));
+        for (title, entries) in self.lines_of_broken() {
+            blocks.extend(markdown::list(title, &entries));
+        }
+        blocks.extend(markdown::list(WEAKNESSES, &self.lines_of_weaknesses()));
         blocks.extend(self.now.markdown_table(MOST_WORKLOADS));
         blocks.extend(
             lists.into_iter().chain(self.notes()).filter_map(|(title, entries)| markdown::list(title, &entries)),
@@ -309,8 +364,10 @@ impl CheckUp {
         let shown = |case: Option<CaseId>, finding: &Finding, has_fixes| {
             Some(Shown { case: case?, seed: finding.seeds[0], has_fixes })
         };
+        let of_weaknesses = self.weaknesses.iter().map(|row| shown(Some(row.cases[0]), &row.gravest, false));
         let of_fixes = self.fixes.iter().map(|row| shown(row.case, &row.gravest, false));
-        of_fixes.chain(self.left.iter().map(|row| shown(row.case, &row.gravest, self.with_fixes.is_some()))).collect()
+        let of_left = self.own_left().map(|row| shown(row.case, &row.gravest, self.with_fixes.is_some()));
+        of_weaknesses.chain(of_fixes).chain(of_left).collect()
     }
 
     /// The pages in the order of [`page_file`], each with the answer of its case. A large cluster
@@ -346,7 +403,10 @@ impl CheckUp {
         let state = if shown.has_fixes { ", with the fixes" } else { "" };
         page.subtitle = "check-up".to_owned();
         page.answer.lines = vec![format!("The map and the timeline show one case: {}{state}", answer.changes.concat())];
-        page.answer.lines.splice(..0, some(&self.broken_now(), FEW).iter().map(|it| format!("{BROKEN}: {it}")));
+        let [broken, maybe_broken] = self.lines_of_broken();
+        for (title, entries) in [&maybe_broken, &broken] {
+            page.answer.lines.splice(..0, some(entries, FEW).iter().map(|it| format!("{title}: {it}")));
+        }
         page.answer.lines.extend(caveats(&self.skipped, &self.assumptions));
         page.answer.tone = tone(self.verdict);
         page.answer.label = word(self.verdict).to_owned();
@@ -354,7 +414,8 @@ impl CheckUp {
         page.table = (!table.rows.is_empty()).then_some(table);
         page.overview = Some(self.now.page_table());
         page.figures.clear();
-        page.sections = Vec::from_iter(list(BROKEN, Tone::Bad, &self.broken_now()));
+        page.sections = Vec::from_iter(list(BROKEN, Tone::Bad, &broken.1));
+        page.sections.extend(list(MAYBE_BROKEN, Tone::Warn, &maybe_broken.1));
         page.sections.extend(self.notes().into_iter().filter_map(|(title, entries)| list(title, Tone::Warn, &entries)));
         page.sections.extend(list("Assumed", Tone::Warn, &self.assumptions));
         for topic in &self.now.topics {
@@ -373,6 +434,15 @@ impl CheckUp {
 
     fn table(&self, shown: Shown, with_pages: &[Shown], command: &str) -> Table {
         let mut rows = Vec::new();
+        for row in &self.weaknesses {
+            let paragraphs = row.paragraphs(self.nodes(), MOST_NAMES);
+            rows.push(TableRow {
+                tone: tone(row.verdict),
+                cells: vec![vec!["cluster".to_owned()], paragraphs, vec![row.options[0].clone()]],
+                details: vec![with_cause(&row.gravest), format!("{command} {}", row.options[0])],
+                ..TableRow::default()
+            });
+        }
         for (number, row) in (1..).zip(&self.fixes) {
             let patches = self.patches.iter().filter(|patch| row.files.contains(&patch.file)).take(MOST_NAMES);
             rows.push(TableRow {
@@ -387,7 +457,7 @@ impl CheckUp {
                 ..TableRow::default()
             });
         }
-        for row in &self.left {
+        for row in self.own_left() {
             let option = Vec::from_iter(row.options.first().cloned());
             let when = if self.fixes.is_empty() { "" } else { "Once the cluster has the fixes: " };
             let mut details = Vec::from_iter(option.iter().map(|option| format!("{when}{command} {option}")));
@@ -409,7 +479,8 @@ impl CheckUp {
             code: Vec::from_iter(question.patches.iter().map(|patch| patch.text.as_str())).join("---\n"),
             ..TableRow::default()
         };
-        rows.splice(self.fixes.len()..self.fixes.len(), self.questions.iter().map(question_row));
+        let after_fixes = self.weaknesses.len() + self.fixes.len();
+        rows.splice(after_fixes..after_fixes, self.questions.iter().map(question_row));
         Table {
             title: "Fixes, and what is left".to_owned(),
             columns: ["", "fix or finding", "case"].map(str::to_owned).to_vec(),

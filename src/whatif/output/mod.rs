@@ -10,4 +10,5 @@ pub mod savings;
 mod survey_page;
 pub mod table;
 pub mod text;
+mod weaknesses;
 mod workloads;

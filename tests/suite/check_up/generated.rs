@@ -162,6 +162,24 @@ fn the_cases_beyond_the_reach_of_patches_keep_their_answers() {
 }
 
 #[test]
+fn restarts_that_share_a_run_on_few_nodes_have_the_results_of_their_own_runs() {
+    for_seeds(effort(1, 3), |seed| {
+        let components = application(seed, 21);
+        let restarts = |options: &[&str]| {
+            let all = ["--each", "workload", "--seed", "1", "--nodes", &(1 + seed % 3).to_string()].map(str::to_owned);
+            let options = all.iter().map(String::as_str).chain(options.iter().copied());
+            check_up(&manifests(&components), &Vec::from_iter(options)).1["questions"].take()
+        };
+        let [quick, exact] = [restarts(&[]), restarts(&["--exact"])];
+        assert!(list(&quick).iter().any(|case| case["askedWith"].is_array()), "seed {seed}");
+        for (quick, exact) in list(&quick).iter().zip(list(&exact)) {
+            let result = |case: &Value| json!([case["name"], case["verdict"], case["harmed"]]);
+            assert_eq!(result(quick), result(exact), "seed {seed}");
+        }
+    });
+}
+
+#[test]
 #[ignore = "real-cluster: needs .ci/cluster"]
 fn a_real_cluster_with_the_patches_can_be_drained_and_gets_its_old_specs_back() {
     let cluster = fs::read_to_string("/run/real-cluster").expect("the test runs inside `.ci/cluster run`");

@@ -2,6 +2,7 @@
 
 mod broken;
 mod cases;
+mod cluster;
 mod generated;
 mod operators;
 

@@ -88,6 +88,7 @@ fn held_by_budgets(run: &ObservedRun, drain: &Drain) -> Option<Explanation> {
         fixes: [all.fixes, next.fixes].concat(),
         is_unsure: all.is_unsure && next.is_unsure,
         is_lasting: all.is_lasting || next.is_lasting,
+        nodes_to_add: all.nodes_to_add.and(next.nodes_to_add),
     })
 }
 
@@ -171,15 +172,23 @@ fn by_object(run: &ObservedRun, action: &Action, whole: Finding) -> Vec<Finding>
 }
 
 /// A command that has failed.
-fn refused(change: &PlannedChange, StepFailure { reason, needs_force, .. }: &StepFailure) -> Finding {
-    let description = &change.description;
-    let why = match Refusal::parse(reason) {
-        _ if !needs_force.is_empty() => {
-            let pods = needs_force.iter().map(path_name).collect::<Vec<_>>().join(", ");
-            Explanation::new(format!("no controller would create {pods} again")).instead(Remedy::DrainForce)
-        }
+fn refused(change: &PlannedChange, failure: &StepFailure) -> Finding {
+    if !failure.needs_force.is_empty() {
+        return needs_force(change, &failure.needs_force);
+    }
+    let why = match Refusal::parse(&failure.reason) {
         Some(refusal) => Explanation::new(refusal.cause()).instead(refusal.remedy()),
-        None => Explanation::new(reason.as_str()),
+        None => Explanation::new(failure.reason.as_str()),
     };
-    Finding::new(Class::Blocked, change.subject(), format!("\"{description}\" is refused"), why)
+    refusal(change, why)
+}
+
+/// A drain that kubectl refuses because of these pods without a controller.
+pub fn needs_force(change: &PlannedChange, pods: &[Key]) -> Finding {
+    let pods = Vec::from_iter(pods.iter().map(path_name)).join(", ");
+    refusal(change, Explanation::new(format!("no controller would create {pods} again")).instead(Remedy::DrainForce))
+}
+
+fn refusal(change: &PlannedChange, why: Explanation) -> Finding {
+    Finding::new(Class::Blocked, change.subject(), format!("\"{}\" is refused", change.description), why)
 }

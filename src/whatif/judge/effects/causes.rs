@@ -146,7 +146,10 @@ fn why_pending(run: &ObservedRun, workload: &Key, pending: &[&Pod], obstacle: &O
         let detail = Some(format!("its anti-affinity allows one pod per {}", term.topology_key));
         why.cause = format!("{subject}: {}", Obstacle::Unschedulable { why: reasons.clone(), detail });
     }
-    let why = unless_pool_grows(run, workload, why);
+    let mut why = unless_pool_grows(run, workload, why);
+    if reasons.any(|reason| matches!(reason, Unfit::Insufficient(_) | Unfit::TooManyPods)) {
+        why.nodes_to_add = super::growth::lacking_nodes(run, workload, &why);
+    }
     if reasons.any(Unfit::is_due_to_pods) { without_surge(run, workload, why) } else { why }
 }
 

@@ -10,8 +10,11 @@ use clustersim_objects::node::labels::HOSTNAME;
 use clustersim_objects::{Key, Node, Object};
 use clustersim_objects::{Kind, Quantity};
 use clustersim_scenario::loss::Domain;
+use clustersim_scenario::pools::marks_control_plane;
 use clustersim_simulator::engine::remedy::Remedy;
 
+use super::Explanation;
+use crate::advice::instead::Instead;
 use crate::change::experiment::Experiment;
 use crate::room::Room;
 use crate::run::ObservedRun;
@@ -51,6 +54,17 @@ pub fn fit_on_copies(
             .extend(open.extract_if(.., |(_, pod)| !unplaced.contains(&pod.meta.uid)).map(|(owner, _)| owner.clone()));
     }
     fitting
+}
+
+/// The value of [`Explanation::nodes_to_add`] for a workload whose pods find the nodes full. `None`
+/// if further nodes would not help, or if an autoscaler has another reason than its limits.
+pub fn lacking_nodes(run: &ObservedRun, workload: &Key, why: &Explanation) -> Option<SortedMap<Name, usize>> {
+    if run.experiment.plan.is_autoscaled() {
+        let is_at_limit =
+            matches!(why.instead, Some(Instead::Remedy(Remedy::RaiseMaximum { .. } | Remedy::RaiseLimits { .. })));
+        return is_at_limit.then(SortedMap::new);
+    }
+    helped_by_growth(run).contains(workload).then(|| run.nodes_to_add.get_or_init(|| nodes_to_add(run)).clone())
 }
 
 /// The advice to add nodes. In a small cluster, it names those that the Pending pods need.
@@ -114,7 +128,7 @@ fn without_daemons(run: &ObservedRun, original: &Name, mut copy: Arc<Object>) ->
     copy
 }
 
-/// `None` if the node's zone is lost.
+/// A new node is a worker, as with `--add-nodes`. `None` if the node's zone is lost.
 fn empty_copy(experiment: &Experiment, node: &Node, number: usize) -> Option<Arc<Object>> {
     let mut losses = experiment.changes.iter().filter_map(|change| change.loss.as_ref());
     if losses.any(|(loss, _)| loss.domain == Domain::Zone && loss.name == node.zone()) {
@@ -125,9 +139,10 @@ fn empty_copy(experiment: &Experiment, node: &Node, number: usize) -> Option<Arc
     copy.meta.labels.update(|labels| {
         labels.values_mut().filter(|value| **value == node.meta.name).for_each(|value| *value = name.clone());
         labels.insert(HOSTNAME.into(), name.clone());
+        labels.retain(|key, _| !marks_control_plane(key));
     });
     copy.meta.name = name;
     copy.spec.unschedulable = false;
-    copy.spec.taints.retain(|taint| !taint.key.starts_with("node.kubernetes.io/"));
+    copy.spec.taints.retain(|taint| !taint.key.starts_with("node.kubernetes.io/") && !marks_control_plane(&taint.key));
     Some(Arc::new(Object::Node(copy)))
 }

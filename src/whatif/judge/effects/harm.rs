@@ -139,7 +139,7 @@ fn without_pods(run: &ObservedRun, key: &Key, worse: &Worsening, dip: Dip) -> Op
     }
     let (when, outage) = outage(dip);
     let summary = format!("{} has no ready pod {when}", path_name(key));
-    Some(Finding::of_workload(Class::NoReadyPod, key, summary, why_dip(run, &[key])).down_for(outage))
+    Some(Finding::of_workload(Class::NoReadyPod, key, summary, why_dip(run, &[key], !dip.is_over)).down_for(outage))
 }
 
 /// `None` unless a Job that still exists has lost a pod to the changes.
@@ -198,10 +198,18 @@ fn below_budget(run: &ObservedRun, key: &Key, dip: Dip) -> Option<Finding> {
     };
     let (pods, needed) = (count(dip.lowest.ready as usize, "ready pod"), dip.lowest.needed);
     let summary = format!("{name} falls to {pods} {}, and its PodDisruptionBudget needs {needed}", how_long(dip));
-    Some(Finding::new(Class::BelowBudget, key, summary, why_dip(run, &workloads)).affecting(key, &workloads))
+    Some(
+        Finding::new(Class::BelowBudget, key, summary, why_dip(run, &workloads, !dip.is_over))
+            .affecting(key, &workloads),
+    )
 }
 
-fn why_dip(run: &ObservedRun, workloads: &[&Key]) -> Explanation {
+fn why_dip(run: &ObservedRun, workloads: &[&Key], lasts: bool) -> Explanation {
+    // The end of a pod explains only a passing lack. A further replica would find no node either.
+    let is_pending = |workload: &&&Key| run.pods(workload).any(|pod| pod.is_active() && pod.node.is_none());
+    if lasts && let Some(why) = workloads.iter().filter(is_pending).find_map(|workload| why_missing(run, workload)) {
+        return why;
+    }
     // Pods that stay away for a doubtful reason make the length of the dip doubtful, too.
     let doubt = || workloads.iter().filter_map(|workload| why_missing(run, workload)).find(|why| why.is_unsure);
     let why = run.edit().lacks_dump().then(doubt).flatten();
@@ -225,7 +233,7 @@ fn without_endpoints(run: &ObservedRun, key: &Key, (when, outage): (String, Dura
     }
     let why = match run.get(key) {
         None => Explanation::new("the Service is deleted"),
-        Some(service) => selects_nothing(run, service).unwrap_or_else(|| why_dip(run, &workloads)),
+        Some(service) => selects_nothing(run, service).unwrap_or_else(|| why_dip(run, &workloads, outage == FOR_GOOD)),
     };
     let summary = format!("the Service {} has no ready endpoint {when}", path_name(key));
     Some(Finding::new(Class::NoEndpoint, key, summary, why).affecting(key, &workloads).down_for(outage))

@@ -3,7 +3,7 @@
 
 mod assumptions;
 pub mod autoscaled;
-mod blocked;
+pub(super) mod blocked;
 mod budgets;
 pub(super) mod causes;
 pub(super) mod commands;

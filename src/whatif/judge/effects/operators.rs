@@ -2,13 +2,15 @@
 //! and harm that an operator may prevent is unsure.
 
 use clustersim_analysis::model::path_name;
-use clustersim_base::SortedMap;
+use clustersim_base::{Name, SortedMap};
 use clustersim_objects::{Key, Object};
 use clustersim_scenario::custom_kinds::{Row, STANDS_FOR};
+use clustersim_scenario::graph::OF_CONTROLLERS;
 use clustersim_simulator::engine::plan::imported::{CustomController, ObjectName};
 
 use super::Explanation;
 use crate::Assumption;
+use crate::coverage::required;
 use crate::run::ObservedRun;
 
 /// The row for the custom owner of a workload in a dump.
@@ -47,8 +49,38 @@ pub fn may_move_role(owner: &CustomController) -> String {
     format!("but the controller of the {} may give that role to another pod", owner.owner)
 }
 
-/// Makes a blocked drain unsure, if its budget guards one role of such an object.
+/// `None` unless a Service or a budget has selected a pod by a label that its template lacks, as
+/// Patroni and Vault set one for the leader. A change of the selector is judged as it is.
+pub fn may_move_label(run: &ObservedRun, selecting: &Key) -> Option<String> {
+    let (old, new) = run.old(selecting).zip(run.get(selecting))?;
+    let labels = required(old);
+    if labels.is_empty() || labels != required(new) {
+        return None;
+    }
+    for workload in run.behind(selecting) {
+        for pod in run.owners.iter().filter(|(_, owner)| *owner == workload).filter_map(|(pod, _)| run.old(pod)) {
+            let controller = pod.meta().controller().and_then(|owner| owner.key(selecting.namespace()));
+            let Some(template) = controller.and_then(|key| run.old(&key)?.pod_labels()) else { continue };
+            let is_added = |(label, value): &&(&Name, &Name)| {
+                template.get(*label) != Some(*value) && !OF_CONTROLLERS.contains(&label.as_str())
+            };
+            if let Some((label, value)) = labels.iter().find(is_added).filter(|_| old.covers(pod)) {
+                let name = path_name(workload);
+                return Some(format!(
+                    "but the template of {name} lacks {label}={value}, so a program sets that label, and may give it \
+                     to another pod"
+                ));
+            }
+        }
+    }
+    None
+}
+
+/// Makes a blocked drain unsure, if its budget guards one role.
 pub(super) fn unless_role_moves(run: &ObservedRun, budget: &Key, why: Explanation) -> Explanation {
+    if let Some(doubt) = may_move_label(run, budget) {
+        return why.unsure(&doubt);
+    }
     let [guarded] = run.behind(budget)[..] else { return why };
     match with_roles(run).find(|(_, workloads)| workloads.contains(guarded)) {
         Some((owner, _)) => why.unsure(&may_move_role(owner)),

@@ -120,7 +120,7 @@ fn failing_services(run: &ObservedRun) -> Vec<Finding> {
         let behind = run.behind(service);
         let has_pods = |workload: &&Key| !run.unsettled.contains(workload) && run.tally(workload).ready > 0;
         if ok < sent && !behind.is_empty() && behind.iter().all(has_pods) {
-            let summary = format!("requests to the Service {} fail", path_name(service));
+            let summary = format!("requests to the Service {} may fail", path_name(service));
             let cause = entry
                 .fact
                 .setback()

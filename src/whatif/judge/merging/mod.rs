@@ -4,6 +4,7 @@
 mod bad_image;
 mod calls;
 mod commands;
+pub(crate) mod drains;
 mod locations;
 pub(crate) mod members;
 mod other_harm;
@@ -54,6 +55,7 @@ impl Standard {
 
 /// The rules that relate the findings of the judges to each other.
 const RELATING: &[MergingRule] = &[
+    roles::doubt_own_labels,
     precedence::service_hides_its_workloads,
     other_harm::blame_crashes,
     bad_image::judge_bad_images,

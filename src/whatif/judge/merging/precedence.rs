@@ -3,15 +3,26 @@
 use clustersim_base::{Map, Order, Set};
 
 use super::{About, Class, FOR_GOOD, Finding, GivesWayTo, Merging, Risk};
+use crate::answer::Verdict;
 
 /// A Service without endpoints stands for its workloads without pods, unless it is deleted itself.
+/// An unsure outage hides no certain one.
 pub fn service_hides_its_workloads(Merging { run, found, .. }: &mut Merging) {
     let is_outage = |finding: &&Finding| {
         let exists = matches!(&finding.subject, About::Object(key) if run.get(key).is_some());
         finding.would_be == Class::NoEndpoint && finding.gives_way_to.is_none() && exists
     };
-    let served: Set<String> = found.iter().filter(is_outage).flat_map(|finding| finding.workloads.clone()).collect();
-    found.retain(|it| it.would_be != Class::NoReadyPod || !it.workloads.iter().all(|name| served.contains(name)));
+    let mut served: Map<String, Verdict> = Map::default();
+    for finding in found.iter().filter(is_outage) {
+        for name in &finding.workloads {
+            let gravest = served.entry(name.clone()).or_insert(Verdict::NoHarmFound);
+            *gravest = finding.class.verdict().min(*gravest);
+        }
+    }
+    found.retain(|finding| {
+        let is_told = |name: &String| served.get(name).is_some_and(|verdict| *verdict <= finding.class.verdict());
+        finding.would_be != Class::NoReadyPod || !finding.workloads.iter().all(is_told)
+    });
 }
 
 /// A workload that has lost its pods has no smaller dips beside that.

@@ -212,6 +212,7 @@ fn of_entry(graph: &Graph, entry: &Key, way: &Way, lasts: Duration, first: &Find
             mechanism: first.mechanism,
             instead: first.remedy.clone(),
             fixes: first.fixes.clone(),
+            nodes_to_add: first.nodes_to_add.clone(),
             ..Explanation::new(parts.join(": "))
         }
     } else if way.gate.is_some() && graph.gates[entry].len() > 1 {
