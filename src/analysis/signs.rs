@@ -23,6 +23,8 @@ pub enum Sign {
     Drain,
     /// A node autoscaler removes a node because of its age.
     Expiry,
+    /// A pod keeps a node autoscaler from finishing a drain.
+    HeldNode,
     Budget,
     /// A pod template has changed.
     Update,

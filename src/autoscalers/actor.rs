@@ -99,6 +99,11 @@ impl Autoscaler {
         }
     }
 
+    /// The nodes whose drain waits for a pod, each with the reason for its removal.
+    pub fn held_drains(&self) -> impl Iterator<Item = (&Name, Removal, &crate::Hold)> {
+        self.drains.held()
+    }
+
     pub fn cache(&self) -> &Cache {
         self.session.cache()
     }

@@ -61,7 +61,24 @@ struct Draining {
     first_pods: Option<SortedSet<Uid>>,
     /// The last pod that was recorded as blocking the drain. No other is recorded until it is
     /// evicted.
-    blocked_by: Option<Uid>,
+    blocked_by: Option<Hold>,
+}
+
+/// A pod that a drain can't evict.
+#[derive(Clone)]
+pub struct Hold {
+    pub pod: Key,
+    uid: Uid,
+    pub blocker: Blocker,
+    pub since: Time,
+    /// When its protection ends, or the drain is forced or given up. May be [`Time::NEVER`].
+    pub until: Time,
+}
+
+impl Hold {
+    fn new(now: Time, (pod, uid): (&Key, &Uid), blocker: Blocker, until: Time) -> Hold {
+        Hold { pod: pod.clone(), uid: uid.clone(), blocker, since: now, until }
+    }
 }
 
 /// The eviction that an answer belongs to.
@@ -107,6 +124,11 @@ impl Drains {
 
     pub fn has(&self, node: &str) -> bool {
         self.open.contains_key(node)
+    }
+
+    /// The nodes whose drain waits for a pod, each with the reason for its removal.
+    pub fn held(&self) -> impl Iterator<Item = (&Name, Removal, &Hold)> {
+        self.open.iter().filter_map(|(node, drain)| Some((node, drain.why, drain.blocked_by.as_ref()?)))
     }
 
     pub fn cancel(&mut self, node: &Name) {
@@ -194,7 +216,7 @@ impl Drains {
         };
         if let Some(blocker) = blocker {
             out.because(drain.cause);
-            drain.note(&node, (&pod.key, &pod.uid), blocker, notes, out);
+            drain.note(&node, Hold::new(now, (&pod.key, &pod.uid), blocker, Time::NEVER), notes, out);
         }
         drain.asked.insert(pod.uid, EvictionState::Again(now + drain.rules.retry));
         self.look_at(now, &node);
@@ -261,7 +283,7 @@ impl Draining {
             }
             return Err(DrainEnd::Empty(self.why));
         };
-        self.blocked_by.take_if(|uid| !pods.iter().any(|(_, _, pod, _)| pod.meta.uid == *uid && pod.is_active()));
+        self.blocked_by.take_if(|hold| !pods.iter().any(|(_, _, pod, _)| pod.meta.uid == hold.uid && pod.is_active()));
         let (mut next, mut requests) = (rules.forced_by, Vec::new());
         for (wave, key, pod, blocker) in pods {
             let asked = self.asked.get(&pod.meta.uid).copied().unwrap_or(EvictionState::Again(now));
@@ -296,7 +318,7 @@ impl Draining {
             next = next.min(due).min(if wave == first { rules.gives_up } else { Time::NEVER });
             if let Some((blocker, until)) = blocker {
                 next = next.min(until);
-                self.note(node, (key, &pod.meta.uid), blocker, notes, out);
+                self.note(node, Hold::new(now, (key, &pod.meta.uid), blocker, until), notes, out);
             }
         }
         for (verb, token) in requests {
@@ -305,9 +327,13 @@ impl Draining {
         Ok(next)
     }
 
-    fn note(&mut self, node: &str, (pod, uid): (&Key, &Uid), blocker: Blocker, notes: &mut Notes, out: &mut Outbox) {
-        if self.blocked_by.get_or_insert_with(|| uid.clone()) == uid {
-            notes.note(self.component, Key::node(node), Scaling::Stays(Stay::Pod { pod: pod.clone(), blocker }), out);
+    fn note(&mut self, node: &str, hold: Hold, notes: &mut Notes, out: &mut Outbox) {
+        let first = self.blocked_by.get_or_insert_with(|| hold.clone());
+        if first.uid == hold.uid {
+            first.blocker = hold.blocker.clone();
+            first.until = hold.until.min(self.rules.forced_by).min(self.rules.gives_up);
+            let why = Stay::Pod { pod: hold.pod, blocker: hold.blocker };
+            notes.note(self.component, Key::node(node), Scaling::Stays(why), out);
         }
     }
 }

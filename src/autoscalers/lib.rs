@@ -28,7 +28,7 @@ use clustersim_base::{Name, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::client::Change;
 pub use context::Context;
-pub use drains::{DrainRules, PodRule};
+pub use drains::{DrainRules, Hold, PodRule};
 pub use edits::NodeEdit;
 pub use fit::{Fit, UndoMark, is_movable, is_of_daemon_set, is_unschedulable};
 

@@ -37,6 +37,7 @@ pub(super) fn effect(fault: &Fault) -> Option<&dyn RealEffect> {
         | Fault::ClientTrouble(_)
         | Fault::ClockDrift(_)
         | Fault::KubeProxyStall(_)
+        | Fault::MetricsDown(_)
         | Fault::MountFailure(_)
         | Fault::RouteLoss(_)
         | Fault::DiskCorrupt(_)

@@ -60,7 +60,9 @@ fn together(similar: &[&Warning], objects: usize) -> Vec<String> {
             format!("{count} kinds have no simulated behaviour, their objects are only stored: {}", names(similar))
         }
         Concern::Selector(_) => format!("{count} selectors match no pod of the scenario: {}", names(similar)),
-        Concern::Undecided(_) | Concern::Mistake | Concern::Denied | Concern::Other => return without_repeats(similar),
+        Concern::Undecided(_) | Concern::Mistake | Concern::RepeatedKey | Concern::Denied | Concern::Other => {
+            return without_repeats(similar);
+        }
         Concern::Field => {
             let objects = plain_count(objects, "object");
             format!("{count} fields in {objects} have no effect: --verbose lists them")
@@ -74,7 +76,12 @@ fn names(similar: &[&Warning]) -> String {
         Concern::Workload(name) | Concern::CustomKind(name) | Concern::Selector(name) | Concern::StoredKind(name) => {
             Some(name.clone())
         }
-        Concern::Undecided(_) | Concern::Mistake | Concern::Denied | Concern::Other | Concern::Field => None,
+        Concern::Undecided(_)
+        | Concern::Mistake
+        | Concern::RepeatedKey
+        | Concern::Denied
+        | Concern::Other
+        | Concern::Field => None,
     };
     let mut names: Vec<String> = similar.iter().take(NAMED).filter_map(name).collect();
     if similar.len() > NAMED {

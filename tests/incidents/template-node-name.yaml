@@ -1,5 +1,6 @@
 # A template names its node. Only two of the three pods fit.
 # summary the template's nodeName is worker-2, whose kubelet has refused
+# summary BLOCKED
 # explain deployment/pinned: (OutOfmemory)
 version: 1
 name: template-node-name

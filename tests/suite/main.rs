@@ -60,6 +60,7 @@ mod obstacles;
 mod one_world;
 mod openb;
 mod oracle;
+mod outages;
 mod output;
 mod page;
 mod panics;

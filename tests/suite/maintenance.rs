@@ -45,6 +45,19 @@ fn the_surge_decides_how_many_nodes_join_before_one_is_removed() {
 }
 
 #[test]
+fn a_pause_stands_between_two_nodes_but_not_at_either_end() {
+    for surge in [0, 1] {
+        let takes = |pause: &str| {
+            let mut steps = replace(surge);
+            steps[0]["replaceNodes"]["pause"] = pause.into();
+            let record = with_steps(steps, &["duration=15m"]);
+            record.step_ends().next().unwrap().1.since(record.scenario.start).as_secs()
+        };
+        assert!((230..=250).contains(&(takes("2m") - takes("0s"))), "surge {surge}");
+    }
+}
+
+#[test]
 fn a_budget_stops_the_replacement_of_nodes() {
     let strict = "workload[2].manifest.spec.minAvailable=3";
     let record = with_steps(replace(1), &[strict]);

@@ -27,6 +27,8 @@ pub struct Measure {
     pub stands_for_requests: bool,
     /// The pods that are missing at the end were never there: a step has asked for them in vain.
     pub is_unmet_growth: bool,
+    /// The pods that are missing at the end are created and rejected in a loop.
+    pub is_rejected_for_ever: bool,
     /// The pods that are missing at the end are placeholders, or daemons of lost nodes.
     pub is_spare_at_end: bool,
     /// The Service leads to one member of a StatefulSet, and other members have kept running.

@@ -38,6 +38,8 @@ pub struct Measures {
     pub(super) starting: Option<Key>,
     /// A step that had little time until the end.
     pub(super) step_under_way: Option<UnfinishedStep>,
+    /// The position of a held removal of a node that would go on after the end.
+    pub(super) removal_under_way: Option<usize>,
     pub(super) scope: Scope,
 }
 
@@ -94,6 +96,7 @@ impl Measures {
         self.denied_calls(model);
         self.containers(model, &facts);
         self.killed_pods(model);
+        self.removals(model);
         self.control_plane(model);
     }
 

@@ -3,7 +3,7 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `measures` | counts everything that can be harm, with `pods`, `floors`, `sizes`, `work`, `requests`, `control_plane` and `docker` |
+//! | `measures` | counts everything that can be harm, with `pods`, `floors`, `sizes`, `work`, `removals`, `requests`, `control_plane` and `docker` |
 //! | `measure` | the size of one harm, and its episodes |
 //! | `hold_ups` | what has kept pods and roll-outs waiting |
 //! | `minutes`, `installation`, `tolerance`, `margin` | when failed requests, slow starts and missing pods are harm |
@@ -22,6 +22,7 @@ mod measures;
 mod minutes;
 mod pod_facts;
 mod pods;
+mod removals;
 mod requests;
 mod sizes;
 mod tolerance;
@@ -32,7 +33,7 @@ use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::plan::symptom::Symptom;
-use clustersim_simulator::engine::record::{FaultInfo, UnfinishedStep};
+use clustersim_simulator::engine::record::{FaultInfo, HeldRemoval, Record, UnfinishedStep};
 pub use control_plane::{CONTROLLER_MANAGER, ETCD, SCHEDULER};
 pub use gravity::{Damage, Gravity, Urgency, Verdict};
 pub use hold_ups::HoldUp;
@@ -92,6 +93,8 @@ pub enum Doubt {
     Unanswered(Key, usize),
     /// The run ended soon after this step began.
     UnderWay(UnfinishedStep),
+    /// The drain with this position in the ending of the record waits, and would go on later.
+    HeldRemoval(usize),
     /// The run ended before the control plane could notice the fault with this position.
     Unnoticed(usize),
     /// The fault with this position lasts, and would show when the next pod starts.
@@ -159,6 +162,7 @@ impl Answer {
         let (dips, harms): (Vec<Harm>, Vec<Harm>) = all.into_iter().partition(|harm| harm.measure.is_dip);
         let mut doubts = doubts(analysis, measures.starting.clone());
         doubts.extend(measures.step_under_way.clone().map(Doubt::UnderWay));
+        doubts.extend(measures.removal_under_way.map(Doubt::HeldRemoval));
         let verdict = Answer::verdict_of(&harms, &doubts);
         Answer { verdict, harms, dips, doubts, settings: deciding::all(&analysis.model) }
     }
@@ -228,13 +232,19 @@ impl Harm {
 
     /// Whether the harm is that a change has not finished.
     pub fn is_blockage(&self) -> bool {
-        self.kind.class() == Class::Blocked || self.measure.is_unmet_growth
+        self.kind.class() == Class::Blocked || self.measure.is_unmet_growth || self.measure.is_rejected_for_ever
     }
 
     /// Whether the harm is that this very step has failed.
     pub fn is_failure_of(&self, origin: Origin) -> bool {
         let Origin::Step(number) = origin else { return false };
         self.kind == HarmKind::FailedStep && self.measure.step.is_none_or(|step| step == number)
+    }
+
+    /// The first of the removals that this harm counts.
+    pub fn held_removal<'r>(&self, record: &'r Record) -> Option<&'r HeldRemoval> {
+        let owner = self.measure.object.as_ref().filter(|_| self.kind == HarmKind::UnfinishedRemovals)?;
+        record.ending.held_removals.iter().find(|held| held.workload.as_ref().unwrap_or(&held.pod) == owner)
     }
 
     /// How long it took, if it has a duration.

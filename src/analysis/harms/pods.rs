@@ -177,6 +177,7 @@ impl Lack {
         {
             let is_asked_for = matches!(series.origin(&last.spans[0], model), Origin::Step(_));
             missing.is_unmet_growth = is_asked_for && last.loss().is_empty() && (!is_starting || starts_late(last));
+            missing.is_rejected_for_ever = model.record.ending.rejected.contains(key);
             missing.is_spare_at_end = is_spare_at_end(facts, workload, last);
         }
 

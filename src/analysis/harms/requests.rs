@@ -14,6 +14,7 @@ use clustersim_base::{Duration, Map, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::reasons::StepRole;
+use clustersim_simulator::engine::record::Entry;
 
 use super::Measure;
 use super::measures::{BRIEF, Measures};
@@ -26,6 +27,8 @@ use HarmKind::*;
 const PAUSE: Duration = Duration::from_secs(10);
 /// Fewer failures are stray, if their share of all requests is also below [`MAX_FAILED`].
 const STRAY: f64 = 10.0;
+/// All members of etcd know their first leader this long after its election.
+const NEWS_OF_LEADER: Duration = Duration::from_secs(1);
 
 impl Measures {
     pub(super) fn requests(&mut self, model: &Model, pods: &PodFacts, base: Option<&Measures>) {
@@ -81,13 +84,27 @@ impl Measures {
 
     /// The operations of etcd's own clients. Their facts are sums, which name no cause.
     pub(super) fn operations(&mut self, analysis: &Analysis) {
-        let measure = self.count(FailedRequests, "etcd", analysis.clients.sum(Bucket::failed) as f64);
-        describe(measure, &analysis.clients.buckets);
+        let counted = after_boot_of_etcd(&analysis.model, &analysis.clients.buckets);
+        let measure = self.count(FailedRequests, "etcd", buckets::sum(counted, Bucket::failed) as f64);
+        describe(measure, counted);
         measure.fact = measure.from.and_then(|from| fault_near(&analysis.model, from));
         for period in &mut measure.periods {
             period.fact = period.from.and_then(|from| fault_near(&analysis.model, from));
         }
     }
+}
+
+/// Leaves out the seconds up to etcd's first election, if that comes in time and before any fault.
+fn after_boot_of_etcd<'b>(model: &Model, buckets: &'b [Bucket]) -> &'b [Bucket] {
+    let is_leader = |entry: &&Entry| matches!(entry.fact.what, What::BecameLeader { .. });
+    let Some(elected) = model.record.notable_entries().find(is_leader).map(|entry| entry.at) else { return buckets };
+    let is_disturbed = model.faults().iter().any(|fault| fault.at <= elected);
+    if is_disturbed || elected > model.start + SLOW {
+        return buckets;
+    }
+    let faults = model.faults().iter().map(|fault| fault.at);
+    let ready = faults.fold(elected + NEWS_OF_LEADER, Time::min);
+    &buckets[buckets.partition_point(|bucket| bucket.first_second() <= ready)..]
 }
 
 fn worst_minute(buckets: &[Bucket], begin: Time) -> Requests {

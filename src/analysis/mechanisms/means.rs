@@ -5,6 +5,7 @@ use clustersim_containers::docker::host::UpResult;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Setback};
+use clustersim_protocol::wire::scaling::Blocker;
 use clustersim_simulator::engine::obstacle::{LastExit, Obstacle, Refusal};
 use clustersim_simulator::engine::plan::symptom::Symptom;
 use clustersim_simulator::engine::record::Entry;
@@ -204,6 +205,7 @@ impl<'a, 'r> Search<'a, 'r> {
         match harm.kind {
             FailedRequests => self.of_requests(harm),
             FailedStep => self.of_step(harm),
+            UnfinishedRemovals => self.of_held_removal(harm),
             FailedExpectation => {
                 let mut verdicts = record.expectations.iter();
                 let verdict = verdicts.find(|it| *it.description == *harm.subject && !it.seen.is_empty())?;
@@ -242,6 +244,13 @@ impl<'a, 'r> Search<'a, 'r> {
         };
         let tight = step.objects.iter().find_map(|key| self.of_budget(key));
         Some(tight.map_or_else(|| Means::Reported(step.reason.clone()), Means::Mechanism))
+    }
+
+    fn of_held_removal(&self, harm: &Harm) -> Option<Means> {
+        let held = harm.held_removal(self.analysis.model.record)?;
+        let tight = if let Blocker::Budget(budget) = &held.blocker { self.of_budget(budget) } else { None };
+        let reported = || Means::Reported(format!("pod {} {}", path_name(&held.pod), held.blocker).into());
+        Some(tight.map_or_else(reported, Means::Mechanism))
     }
 
     fn of_budget(&self, key: &Key) -> Option<Mechanism> {

@@ -112,7 +112,9 @@ fn victims(kind: HarmKind, run: &Analysis) -> Vec<String> {
             vec![String::new()]
         }
         MissingPodSeconds | UnfinishedJobs | JobSeconds | MissedRuns | LateRuns | UnfinishedRollout
-        | StalledSeconds | DeletedPods | NeedlessPods | BelowStrategySeconds | WantedPods => workloads(run),
+        | StalledSeconds | DeletedPods | NeedlessPods | BelowStrategySeconds | WantedPods | UnfinishedRemovals => {
+            workloads(run)
+        }
         SecondsWithoutPods | Restarts | OomKills | Evictions | Preemptions | DeniedCalls | KilledPods => {
             let mut all = workloads(run);
             if kind != SecondsWithoutPods {

@@ -93,6 +93,7 @@ impl HarmKind {
             LeaderlessSeconds | FullSeconds | DeniedCalls => OutcomeKind::Availability,
             UnfinishedJobs | MissedRuns => OutcomeKind::LostWork,
             JobSeconds | LateRuns => OutcomeKind::JobTime,
+            UnfinishedRemovals => OutcomeKind::ChangeTime,
             MissingPodSeconds
             | SecondsWithoutPods
             | FailedRequests

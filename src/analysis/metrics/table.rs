@@ -352,6 +352,9 @@ table! {
         KilledPods: "killed_pods", "killed pods", Count("pods"),
             "Pods that got SIGKILL at the end of their grace period",
             Harm(Work, 1.0, 3.0, 1.0, None);
+        UnfinishedRemovals: "unfinished_removals", "nodes that can't be removed", Count("nodes"),
+            "Nodes that an autoscaler was still draining at the end, because a pod of the workload can't be evicted",
+            Harm(Change, 2.0, 1.0, 1.0, Some(Sign::HeldNode)) as Blocked;
 
         // The price of a remedy.
         PendingPods: "pending_pods", "Pending pods", Count("pods"),

@@ -21,10 +21,10 @@ impl<'a> Findings<'a> {
         Findings { file, dialect, errors, warnings: Vec::new() }
     }
 
-    fn warn(&mut self, entry: &Entry, map: &Path, message: String) {
+    fn warn(&mut self, concern: Concern, entry: &Entry, map: &Path, message: String) {
         if self.warnings.len() < super::MAX_ERRORS {
             let (file, path) = (self.file.to_owned(), map.key(&entry.key).as_str().to_owned());
-            self.warnings.push(Warning { concern: Concern::Mistake, file, place: entry.key_place, path, message });
+            self.warnings.push(Warning { concern, file, place: entry.key_place, path, message });
         }
     }
 }
@@ -47,7 +47,7 @@ impl Entries {
                 let error = InputError::new(findings.file, entry.key_place, path.key(&entry.key).as_str(), message);
                 return findings.errors.push(error);
             }
-            findings.warn(&entry, path, format!("{message}: kubectl takes the last value"));
+            findings.warn(Concern::RepeatedKey, &entry, path, format!("{message}: kubectl takes the last value"));
         }
         self.set(entry, false);
     }
@@ -61,7 +61,7 @@ impl Entries {
         for entry in maps.into_iter().rev().flatten() {
             if let Some((index, false)) = self.known.get(&entry.key) {
                 let message = "for kubectl, the later merge key (\"<<\") replaces this value".to_owned();
-                findings.warn(&self.list[*index], path, message);
+                findings.warn(Concern::Mistake, &self.list[*index], path, message);
             }
             self.set(entry, true);
         }

@@ -91,6 +91,8 @@ pub enum Concern {
     Undecided(String),
     /// A valid setting that is probably a mistake.
     Mistake,
+    /// A map has a key twice. kubectl accepts that, and Kustomize does not.
+    RepeatedKey,
     /// An admission policy refuses this manifest.
     Denied,
     /// Any other difference from what the input seems to ask for.
@@ -108,7 +110,7 @@ impl Concern {
             Concern::Workload(_) => 0,
             Concern::CustomKind(_) => 1,
             Concern::Selector(_) => 2,
-            Concern::Undecided(_) | Concern::Mistake | Concern::Denied => 3,
+            Concern::Undecided(_) | Concern::Mistake | Concern::RepeatedKey | Concern::Denied => 3,
             Concern::Other => 4,
             Concern::StoredKind(_) => 5,
             Concern::Field => 6,

@@ -111,8 +111,13 @@ impl Karpenter {
             let node = match place {
                 PodPlace::Host(at) => Ok(hosts.all[at].name.clone()),
                 PodPlace::Claim(at) => {
-                    let (claim, first) = (&claims[at], key.clone());
-                    let launch = || self.launch(claim, Need::Pods { first, count: claim.pods as u32 }, cx);
+                    let claim = &claims[at];
+                    let (first, count) = (key.clone(), claim.pods as u32);
+                    let need = match cx.cache.pod(key).and_then(|pod| pod.node.clone()) {
+                        Some(leaves) => Need::Move { first, count, leaves },
+                        None => Need::Pods { first, count },
+                    };
+                    let launch = || self.launch(claim, need, cx);
                     let node = launched[at].get_or_insert_with(launch).clone();
                     node.map_err(|why| vec![(Some(self.market.pools[claim.pool].owner()), NoNode::Refused(why))])
                 }

@@ -249,6 +249,7 @@ fn spread_arrivals(plan: &mut Plan, copies: u64) {
             action: Action::Apply(vec![Arc::new(copy)]),
             may_fail: false,
             is_workload: false,
+            is_arrival: true,
         });
     }
 }

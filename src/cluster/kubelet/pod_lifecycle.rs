@@ -209,7 +209,7 @@ impl PodWorker {
             Sandbox::Stopping => return,
             Sandbox::None if self.pending_volumes.is_some() => return self.request_next_volume_object(env),
             Sandbox::None => {
-                if self.retry_at == Time::NEVER && !self.fails_for_pod_memory(env) {
+                if self.retry_at == Time::NEVER && !self.fails_for_git_repo(env) && !self.fails_for_pod_memory(env) {
                     self.run_sandbox(env);
                 }
                 return;

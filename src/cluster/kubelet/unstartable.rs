@@ -1,5 +1,5 @@
 //! Specs that the API server accepts, but from which no container can start: an invalid image name,
-//! a forbidden user, or too little memory.
+//! a forbidden user, too little memory, or a volume without a driver.
 
 use clustersim_base::Name;
 use clustersim_objects::{Quantity, image_reference};
@@ -39,6 +39,19 @@ impl PodWorker {
         if !std::mem::replace(flag, true) {
             self.record_hindrance(index, by, env);
         }
+    }
+
+    /// Holds a pod that has a `gitRepo` volume (`volume/git_repo/git_repo.go`, NewMounter). Returns
+    /// whether it did.
+    pub(super) fn fails_for_git_repo(&mut self, env: &mut Env) -> bool {
+        let Some(volume) = self.pod().spec.git_repo_volume().map(|volume| volume.name.clone()) else { return false };
+        let message = format!(
+            "MountVolume.NewMounter initialization failed for volume \"{volume}\" : git-repo volume plugin has been disabled"
+        );
+        env.event(ObjectEvent::warning(&self.stored, "FailedMount", message));
+        self.record_hindrance_once(None, Hindrance::GitRepoVolume { volume }, env);
+        self.retry_at = sync_retry(env.now, env.stream);
+        true
     }
 
     /// Fails the creation of the sandbox if the pod's memory limit is too low. Returns whether it

@@ -177,6 +177,13 @@ fn sentence_of_sum(report: &Report, harm: &Harm) -> String {
             "the autoscaler took {subject} from {usual} to {peak} pods during a rollout, without more load"
         );
     }
+    if let Some(held) = harm.held_removal(report.model.record).filter(|_| measure.amount.value == 1.0) {
+        return format!(
+            "the removal of {} ({}) does not end: it waits for a pod of {subject}",
+            held.node,
+            held.why.name()
+        );
+    }
     let is_removal = |fact: usize| {
         matches!(report.model.record.facts[fact].fact.what, What::Removed { .. } | What::DeletionMarked { .. })
     };
@@ -222,6 +229,11 @@ fn doubt_sentence(report: &Report, doubt: &Doubt) -> String {
             format!("the expectation \"{description}\" passed only while the cluster was starting")
         }
         Doubt::UnderWay(step) => format!("the step \"{}\" is still under way: {}", step.description, step.reason),
+        Doubt::HeldRemoval(position) => {
+            let held = &record.ending.held_removals[*position];
+            let until = held.until.map(|until| format!(" until {}", times::second(record, until))).unwrap_or_default();
+            format!("the removal of {} ({}) waits for pod {}{until}", held.node, held.why.name(), path_name(&held.pod))
+        }
         Doubt::Dormant(fault) => {
             format!("a fault lasts that may hit the next pod: {}", record.scenario.faults[*fault].description)
         }
@@ -297,6 +309,10 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
         KilledPods => {
             (format!("{of} had {} killed at the end of the grace period", some("pod")), format!("killed pods of {of}"))
         }
+        UnfinishedRemovals => (
+            format!("the removal of {} does not end: each waits for a pod of {of}", some("node")),
+            format!("nodes that {of} keeps from being removed"),
+        ),
         PendingPods => (n, "Pending pods at the end".to_owned()),
         WantedPods => (n, format!("the most pods that {of} wants")),
         Nodes => (n, "the most nodes".to_owned()),

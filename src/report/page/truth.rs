@@ -30,7 +30,7 @@ fn loss(kind: FaultKind) -> Option<(&'static str, Programs)> {
         ClientTrouble | CertificateExpired | SlowLink | UnreliableLink | RegistryDown | RegistrySlow
         | RegistryUnauthorized | SlowDisk | DiskStall | DiskFull | DiskCorrupt | SlowMachine | RuntimePause
         | ClockDrift | ContainerCrash | NoCapacity | NeverJoins | SpotInterruption | NewBehaviour | Unready
-        | ImageMissing | ExternalTrouble | MountFailure | KubeProxyStall | RouteLoss => {
+        | ImageMissing | ExternalTrouble | MountFailure | KubeProxyStall | RouteLoss | MetricsDown => {
             return None;
         }
     })

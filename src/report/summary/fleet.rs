@@ -8,7 +8,7 @@ use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::{Need, Price, Removal, Scaling, Stay};
-use clustersim_simulator::engine::record::Rental;
+use clustersim_simulator::engine::record::{HeldRemoval, Rental};
 
 use super::line::{FAINT, Line, Paint};
 use crate::Report;
@@ -193,6 +193,11 @@ pub fn add(report: &Report, lines: &mut Vec<Line>) {
             text += "; the budgets of a NodePool don't limit expiry";
         }
         lines.push(Line { at: Some(at), text, grave: false });
+    }
+    for held in report.model.record.ending.held_removals.iter().take(MOST_REASONS) {
+        let HeldRemoval { node, why, pod, blocker, since, .. } = held;
+        let text = format!("the drain of {node} ({}) begins to wait: pod {} {blocker}", why.name(), path_name(pod));
+        lines.push(Line { at: Some(*since), text, grave: true });
     }
     lines.extend(lost_race(report, fleet));
     let refusals = report.model.record.facts.iter().filter_map(|entry| Some((entry.at, entry.fact.what.scaling()?)));

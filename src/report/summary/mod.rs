@@ -39,7 +39,7 @@ use clustersim_base::text::printable;
 use clustersim_base::words::{count, grouped, tenths};
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
-use clustersim_protocol::wire::reasons::StepRole;
+use clustersim_protocol::wire::reasons::{Decision, StepRole};
 use clustersim_simulator::engine::record::ending::NOT_CREATED;
 use clustersim_simulator::engine::record::{Entry, Record, RecordKind, UnfinishedStep, Verdict};
 
@@ -355,6 +355,7 @@ fn notable_facts(model: &Model, tells_faults: bool, lines: &mut Vec<Line>) {
             What::FaultInjected { fault, description, .. } => (format!("{} began: {description}", name(*fault)), true),
             What::FaultEnded { fault, description, .. } => (format!("{} ended: {description}", name(*fault)), false),
             what @ What::StepFailed { .. } => (what.to_string(), true),
+            What::Decided { text } if *entry.fact.decision() == Decision::Restored => (text.to_string(), true),
             what @ What::StepBegan { step, .. } => {
                 if ended.get(step).is_some_and(|end| end.since(entry.at) < LONG_STEP) {
                     continue;

@@ -20,6 +20,9 @@ pub struct ReplaceNodes {
     /// From the order of a machine until its kubelet starts. Default 1m.
     #[serde(default)]
     pub provisioning_delay: Option<Span>,
+    /// How long to wait after a node is replaced, before the next one begins. Default 0s.
+    #[serde(default)]
+    pub pause: Option<Span>,
     /// Also deletes pods without a controller, which nothing creates again. Default false: the step
     /// fails at a node that has any.
     #[serde(default)]

@@ -160,7 +160,7 @@ impl<'o> Wiring<'o> {
 }
 
 /// Whether two names differ by a slip of the fingers, and not by a word or a number.
-pub(super) fn is_typo(written: &str, meant: &str) -> bool {
+pub fn is_typo(written: &str, meant: &str) -> bool {
     let letters = |name: &str| name.replace(|it: char| it.is_ascii_digit(), "");
     let most = if meant.len() < 8 { 1 } else { 2 };
     written == meant || (strsim::damerau_levenshtein(written, meant) <= most && letters(written) != letters(meant))

@@ -36,6 +36,7 @@ impl Lowering<'_> {
             pairs,
             surge: usize::try_from(written.surge.unwrap_or(1)).unwrap_or(usize::MAX),
             provisioning: written.provisioning_delay.map_or(PROVISIONING, |span| span.0),
+            pause: written.pause.map_or(Duration::ZERO, |span| span.0),
         };
         Some((format!("replace the nodes {}", written.selector), Action::ReplaceNodes(replacement)))
     }

@@ -344,6 +344,7 @@ impl Lowering<'_> {
                         action: plan::Action::Apply(objects),
                         may_fail: false,
                         is_workload: true,
+                        is_arrival: false,
                     },
                 );
             }

@@ -41,6 +41,13 @@ impl Lowering<'_> {
         let Some((description, action)) = self.take_refusals("apply") else { return };
         // A what-if adds its steps at the end of the run, and they must stay the last ones.
         let at = at.min(self.start + self.duration.saturating_sub(Duration::from_nanos(1)));
-        self.refused_steps.push(Step { at, description: description.into(), action, may_fail, is_workload });
+        self.refused_steps.push(Step {
+            at,
+            description: description.into(),
+            action,
+            may_fail,
+            is_workload,
+            is_arrival: false,
+        });
     }
 }

@@ -50,7 +50,14 @@ impl Lowering<'_> {
                 self.etcd_step(step, when, &path);
             } else if let Some((description, action)) = self.action(step, &path) {
                 let may_fail = step.may_fail;
-                steps.push(Step { at: when, description: description.into(), action, may_fail, is_workload: false });
+                steps.push(Step {
+                    at: when,
+                    description: description.into(),
+                    action,
+                    may_fail,
+                    is_workload: false,
+                    is_arrival: false,
+                });
                 self.add_refused_step(when, may_fail, false);
             }
         }

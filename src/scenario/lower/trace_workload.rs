@@ -310,5 +310,5 @@ impl Lowering<'_> {
 fn step(at: Time, object: Arc<Object>) -> Step {
     let description = Name::from(format!("apply {}", object.key()));
     // The last pods of a trace arrive just before the end.
-    Step { at, description, action: Action::Apply(vec![object]), may_fail: true, is_workload: false }
+    Step { at, description, action: Action::Apply(vec![object]), may_fail: true, is_workload: false, is_arrival: true }
 }

@@ -1,7 +1,9 @@
 //! Collects the parts of an input that its runs can't represent. The plan carries them, so that
 //! each record names them.
 
+mod api_calls;
 pub mod autoscalers;
+mod mutations;
 
 use clustersim_base::{Name, SortedSet};
 use clustersim_manifest::{Concern, Warning};
@@ -25,8 +27,10 @@ pub(crate) fn of(plan: &Plan, warnings: &[Warning], kinds: &CustomKinds) -> Unkn
         }
     }
     let assumptions = if plan.is_autoscaled() { autoscalers::assumptions(plan) } else { Vec::new() };
+    let of_warnings = doubts.into_iter().map(|doubt| doubt.message);
+    let unsimulated = of_warnings.chain(mutations::doubts(plan)).chain(api_calls::doubt(plan));
     Unknowns {
-        unsimulated: doubts.iter().map(|doubt| doubt.message.as_str().into()).collect(),
+        unsimulated: unsimulated.map(Name::from).collect(),
         undecided: undecided.into_iter().collect(),
         assumptions: assumptions.into_iter().map(Name::from).collect(),
     }

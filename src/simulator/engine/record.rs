@@ -35,6 +35,7 @@ pub use clustersim_objects::{Key, Kind, Object, Phase};
 use clustersim_protocol::wire::blockage::Blockage;
 pub use clustersim_protocol::wire::fact::{Fact, Subject, What};
 pub use clustersim_protocol::wire::history::HistoryEvent;
+use clustersim_protocol::wire::scaling::{Blocker, Removal};
 pub use clustersim_protocol::wire::{Address, InvolvedObject, Member, NodeId, Replica, Server};
 use clustersim_scheduler::policies::{GPU_RESOURCE, WHOLE_GPU};
 pub use clustersim_scheduler::study::{Column, Curve, Placement, Results, Unplaced};
@@ -185,6 +186,30 @@ pub struct Ending {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unreached: Vec<UnreachedHost>,
+    /// In the order of the nodes.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub held_removals: Vec<HeldRemoval>,
+    /// The workloads that lack pods, because each new one is rejected by its kubelet, or names a
+    /// node that does not exist.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rejected: Vec<Key>,
+}
+
+/// A node that an autoscaler is draining, and the pod that it can't evict.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HeldRemoval {
+    pub node: Name,
+    pub why: Removal,
+    pub pod: Key,
+    /// The top-level workload of the pod.
+    pub workload: Option<Key>,
+    pub blocker: Blocker,
+    pub since: Time,
+    /// When the drain would go on in any case. `None` if it would wait for ever.
+    pub until: Option<Time>,
 }
 
 /// The last request of a workload's commands, if it has failed.

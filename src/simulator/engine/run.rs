@@ -97,6 +97,9 @@ pub trait Actors {
         None
     }
 
+    /// Records what a restore of the store has undone, unless that is recorded already.
+    fn record_restore(&mut self, _now: Time, _cause: Cause, _recorder: &mut Recorder, _out: &mut Outbox) {}
+
     /// Called at the end of each second of virtual time, for samples and regular checks. A long run
     /// leaves out the seconds without an event.
     fn second(&mut self, _now: Time, _up: &dyn Fn(Address) -> bool, _recorder: &mut Recorder) {}
@@ -503,11 +506,19 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 self.applied.iter().for_each(|applied| history.applied(applied));
             }
         }
+        let mut provisioned_by = None;
         while let Some((cause, effect)) = self.out.pop() {
             match effect {
                 Effect::Net(NetOp::Write(conn, message)) => self.write(address, conn, cause, message),
+                effect @ Effect::Provision(_) => {
+                    provisioned_by = Some(cause);
+                    self.perform_other(address, cause, effect);
+                }
                 effect => self.perform_other(address, cause, effect),
             }
+        }
+        if let Some(cause) = provisioned_by {
+            self.actors.record_restore(self.now, cause, &mut self.recorder, &mut self.out);
         }
         if self.out.has_events() {
             for (component, event) in self.out.drain_events() {

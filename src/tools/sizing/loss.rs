@@ -104,7 +104,14 @@ fn with_loss(plan: &Plan, record: &Record, lost: &SortedSet<&str>) -> Plan {
     });
     plan.steps.extend(lost.iter().map(|node| {
         let action = Action::Delete { key: Key::node(node), grace_seconds: None, propagation: Propagation::Background };
-        Step { at, description: format!("delete node/{node}").into(), action, may_fail: false, is_workload: false }
+        Step {
+            at,
+            description: format!("delete node/{node}").into(),
+            action,
+            may_fail: false,
+            is_workload: false,
+            is_arrival: false,
+        }
     }));
     plan
 }

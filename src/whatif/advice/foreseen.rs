@@ -63,13 +63,17 @@ fn advice_for(
     let mut changed = experiment.asked_again();
     let mut remedies = Vec::new();
     let mut next = finding.remedy.clone();
+    let mut is_worse = false;
     while let Some(remedy) = next.take().filter(|it| !remedies.contains(it) && remedies.len() < MOST_STEPS) {
         if is_refused(&mut changed.plan, &remedy) {
             break;
         }
         let is_followed = follow(&mut changed, &remedy);
         remedies.push(remedy);
-        if !is_followed {
+        if !is_followed && is_worse {
+            // The earlier steps alone do damage, and no run shows that this one mends it.
+            break;
+        } else if !is_followed {
             // Advice that can't be simulated stays, also as the last of several steps.
             let instead = if remedies.len() == 1 { finding.instead.clone() } else { Some(joined(&remedies)) };
             return Ok(Advice { instead, ..Advice::default() });
@@ -86,8 +90,9 @@ fn advice_for(
         };
         let after = &failed.benefit.detail;
         let is_new = |it: &&Finding| failed.new_harms.iter().any(|new| new.class == it.class && hits(new, it));
-        next =
-            remaining(finding, after).or_else(|| after.findings.iter().find(is_new)).and_then(|it| it.remedy.clone());
+        let left = remaining(finding, after).or_else(|| after.findings.iter().find(is_new));
+        is_worse = left.is_some_and(|it| it.class.verdict() < finding.class.verdict());
+        next = left.and_then(|it| it.remedy.clone());
     }
     Ok(Advice::default())
 }

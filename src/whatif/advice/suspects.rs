@@ -68,6 +68,7 @@ impl Suspects {
         found.behaviours = plan.behaviours.clone();
         found.read_requests(record);
         found.read_faults(model, plan);
+        found.read_held_removals(record);
         let callees = std::mem::take(&mut found.callees);
         let workload_of = |pod: &Pod| pod.workload.map_or(pod.key, |it| model.workloads[it].key).clone();
         let owners: Map<&Key, Key> = model.pods.iter().map(|pod| (pod.key, workload_of(pod))).collect();

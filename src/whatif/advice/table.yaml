@@ -182,6 +182,8 @@
       if: { $scenario.autoscaling: any }
       with: { "^metadata.annotations[\"cluster-autoscaler.kubernetes.io/safe-to-evict\"]": "false",
         "^metadata.annotations[\"karpenter.sh/do-not-disrupt\"]": "true" }
+    - { when: [heldNode], vary: { "^metadata.annotations[\"karpenter.sh/do-not-disrupt\"]": null }, to: [null],
+        provided: its pods may be evicted }
 
 - of: pods
   each: containers.* initContainers.*
@@ -386,6 +388,8 @@
     - { when: [drain], has: spec.disruption, vary: { spec.disruption.budgets: null }, to: [[{ nodes: "1" }]] }
     - { when: [drain], vary: { spec.template.spec.expireAfter: null }, to: [Never] }
     - { when: [drain], vary: { spec.template.spec.terminationGracePeriod: null }, to: [null] }
+    - { when: [heldNode], lacks: spec.template.spec.terminationGracePeriod, to: [5m],
+        vary: { spec.template.spec.terminationGracePeriod: null }, provided: protected pods may be deleted after that time }
     - { when: [pending], each: spec.template.spec, vary: { requirements: null }, to: [[]] }
 
 - of: scenario

@@ -443,6 +443,7 @@ pub(crate) fn add_step(plan: &mut Plan, description: &str, action: Action) -> u3
         action,
         may_fail: true,
         is_workload: false,
+        is_arrival: false,
     });
     plan.steps.len() as u32 - 1
 }

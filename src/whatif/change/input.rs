@@ -380,7 +380,7 @@ pub fn without_value(error: InputError) -> InputError {
 
 /// The same for a warning.
 pub fn warning_without_value(warning: Warning) -> Warning {
-    match warning.concern == Concern::Mistake && is_confidential(&warning.path) {
+    match matches!(warning.concern, Concern::Mistake | Concern::RepeatedKey) && is_confidential(&warning.path) {
         true => Warning {
             message: "the value is not valid, or has no effect".to_owned(),
             path: without_unknown_key(&warning.path),

@@ -6,6 +6,7 @@ use clustersim_analysis::model::path_name;
 use clustersim_base::{Name, Order, SortedMap, SortedSet};
 use clustersim_objects::TaintEffect;
 use clustersim_objects::node::labels::ZONE;
+use clustersim_scenario::pools::is_control_plane;
 use clustersim_simulator::engine::plan::{NodePlan, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
@@ -52,6 +53,8 @@ pub struct WeaknessRow {
 pub(super) struct Layout {
     only_node: Option<Name>,
     only_zone: Option<Name>,
+    /// Pods that must run beside the control plane have no other node than this.
+    only_control_plane: Option<Name>,
 }
 
 impl Layout {
@@ -68,7 +71,9 @@ impl Layout {
             nodes.extend(plan.first_nodes());
         }
         let zones = Vec::from_iter(SortedSet::from_iter(nodes.iter().map(|node| node.shape.labels.get(ZONE))));
+        let of_control_plane = Vec::from_iter(plan.first_nodes().filter(|node| is_control_plane(node)));
         Layout {
+            only_control_plane: if let [node] = of_control_plane[..] { Some(node.shape.name.clone()) } else { None },
             only_node: if let [node] = nodes[..] { Some(node.shape.name.clone()) } else { None },
             only_zone: if let [zone] = zones[..] { zone.cloned() } else { None },
         }
@@ -105,13 +110,21 @@ impl Round {
         }
         if let Some(weakness) = self.layout.emptied_by(case.topic, self.name_of(case)) {
             Some(weakness)
-        } else if self.stops_control_plane(case) {
+        } else if self.stops_control_plane(case) || self.drains_control_plane(case, finding) {
             Some(Weakness::ControlPlane)
         } else if finding.nodes_to_add.is_some() {
             Some(Weakness::NoRoom)
         } else {
             None
         }
+    }
+
+    /// Whether pods wait for the only node of the control plane, and no worker would take them.
+    fn drains_control_plane(&self, case: CaseId, finding: &Finding) -> bool {
+        case.topic == Topic::NodeDrain
+            && self.layout.only_control_plane.as_deref() == Some(self.name_of(case))
+            && finding.mechanism == Some(MechanismKind::Obstacle)
+            && finding.nodes_to_add.is_none()
     }
 
     pub(super) fn stops_control_plane(&self, case: CaseId) -> bool {

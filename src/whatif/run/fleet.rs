@@ -170,7 +170,7 @@ fn is_unmoved(run: &ObservedRun, pod: &Key, at: Time) -> bool {
 pub(crate) fn orders(run: &ObservedRun) -> SortedMap<Key, Vec<Name>> {
     let mut orders: SortedMap<Key, Vec<Name>> = SortedMap::new();
     for rental in run.rentals() {
-        if let Some((at, Need::Pods { first, .. })) = &rental.ordered
+        if let Some((at, Need::Pods { first, .. } | Need::Move { first, .. })) = &rental.ordered
             && is_unmoved(run, first, *at)
         {
             orders.entry(run.owners.get(first).unwrap_or(first).clone()).or_default().push(rental.node.clone());

@@ -131,6 +131,7 @@ fn is_retried(observer: &Observer, pod: &Pod) -> bool {
     let is_gated = pod.status.conditions.get("ContainersReady").is_some_and(|it| it.status == ConditionStatus::True);
     pod.restarts() > 1
         || is_gated
+        || pod.spec.git_repo_volume().is_some()
         || pod.spec.pod_memory_limit().is_some_and(|limit| limit.value() < LEAST_MEMORY)
         || pod.waiting_reasons().any(|reason| !matches!(reason, "" | "ContainerCreating" | "PodInitializing"))
         || (pod.status.phase == Phase::Pending && claim_holder(observer, pod).is_some())

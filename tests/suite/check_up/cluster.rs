@@ -168,3 +168,21 @@ fn a_port_that_no_container_declares_is_no_certain_outage() {
     assert!(said.starts_with("UNSURE (1 seed): today, default/operator-webhook may be broken;"), "{said}");
     assert!(said.contains("May be broken now:") && said.contains("may fail") && !said.contains("Broken now"), "{said}");
 }
+
+#[test]
+fn a_node_that_only_lacks_its_network_is_not_to_be_powered_off() {
+    let with_condition = |status: &str, reason: &str, message: &str| {
+        let ready = json!({ "type": "Ready", "status": status, "reason": reason, "message": message });
+        text(&edited("one-node-agent.json", |items| {
+            let mut second = items[0].clone();
+            second["metadata"] = json!({ "name": "n2", "labels": { "kubernetes.io/hostname": "n2" } });
+            items[0]["status"]["conditions"] = json!([ready]);
+            items.push(second);
+        }))
+    };
+    let silent = with_condition("Unknown", "NodeStatusUnknown", "Kubelet stopped posting node status.");
+    assert!(silent.contains("power the node off"), "{silent}");
+    let alive =
+        with_condition("False", "KubeletNotReady", "container runtime network not ready: NetworkPluginNotReady");
+    assert!(alive.contains("still reports") && !alive.contains("power the node off"), "{alive}");
+}

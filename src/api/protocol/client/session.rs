@@ -15,6 +15,9 @@
 //! A session for a node's heartbeats ([`Session::for_heartbeats`]) has no reflectors. It never
 //! backs off: a dial that fails fails the waiting requests, and the next request dials again.
 //!
+//! A session for commands ([`Session::for_commands`]) dials with each request, as a new kubectl
+//! process does, and again every second while a request waits.
+//!
 //! Invariants: every `send` is answered exactly once, unless `stop` is called first. A request in
 //! `requests` waits in exactly one place: its limiter's queue, `unsent`, a retry timer, or the
 //! server.
@@ -34,6 +37,9 @@ use crate::wire::{Address, ApiError, ClientMessage, CloseReason, Conn, Input, Ke
 
 /// Maximum number of retries of a request (client-go `rest/with_retry.go`, `maxRetries`).
 const RETRIES_MAX: u8 = 10;
+
+/// The pause after which a command that was refused a connection is run again.
+const COMMAND_REDIAL: Duration = Duration::from_secs(1);
 
 /// The settings of a session.
 #[derive(Clone, Debug)]
@@ -85,6 +91,8 @@ pub struct Session<T> {
     server: Address,
     timeout: Duration,
     for_heartbeats: bool,
+    /// From when on the requests are those of commands. May be `NEVER`.
+    commands_from: Time,
     cache: Cache,
     /// Rarely used fields are boxed, because each kubelet has two sessions.
     stream: Box<Stream>,
@@ -180,6 +188,7 @@ impl<T> Session<T> {
             server: config.server,
             timeout: config.timeout,
             for_heartbeats: false,
+            commands_from: Time::NEVER,
             cache: Cache::default(),
             stream: Box::new(stream),
             started: false,
@@ -201,6 +210,13 @@ impl<T> Session<T> {
     pub fn for_heartbeats(mut self) -> Session<T> {
         assert!(self.reflectors.is_empty(), "a session for heartbeats has no reflectors");
         self.for_heartbeats = true;
+        self
+    }
+
+    /// From this time on, the requests are those of commands, which don't wait for the back-off of
+    /// earlier ones.
+    pub fn for_commands(mut self, from: Time) -> Session<T> {
+        self.commands_from = from;
         self
     }
 
@@ -488,11 +504,13 @@ impl<T> Session<T> {
             reflector.disconnected(now, reason, fault, &mut self.stream);
         }
         self.reflectors_deadline = self.reflectors.iter().map(Reflector::deadline).min().unwrap_or(Time::NEVER);
-        let waits = self.started || self.unsent.iter().any(|id| self.requests.contains_key(id));
-        if self.for_heartbeats || !waits {
+        let has_unsent = self.unsent.iter().any(|id| self.requests.contains_key(id));
+        if self.for_heartbeats || !(self.started || has_unsent) {
             self.link = Link::Idle;
         } else if heard {
             self.dial(out);
+        } else if self.commands_from <= now && has_unsent {
+            self.link = Link::BackOff { until: now + COMMAND_REDIAL, cause: fault };
         } else {
             let until = now + self.dial_backoff.delay(now, &mut self.stream);
             self.link = Link::BackOff { until, cause: fault };
@@ -544,6 +562,9 @@ impl<T> Session<T> {
             out.because(cause);
         } else {
             self.unsent.push_back(id);
+            if self.commands_from <= now && matches!(self.link, Link::BackOff { .. }) {
+                self.link = Link::Idle;
+            }
             self.dial_if_idle(out);
         }
     }

@@ -56,6 +56,8 @@ pub enum Hindrance {
     Rejected(Box<Rejection>),
     /// A well-known server ends at its start.
     ServerEnds(Box<StartFailure>),
+    /// The volume with this name has the type `gitRepo`, which no kubelet mounts.
+    GitRepoVolume { volume: Name },
 }
 
 impl From<Rejection> for Hindrance {
@@ -137,6 +139,9 @@ impl fmt::Display for Hindrance {
                 None => write!(f, "the probe gets no response, since the server {why}"),
             },
             Hindrance::ServerEnds(why) => why.fmt(f),
+            Hindrance::GitRepoVolume { volume } => {
+                write!(f, "its volume {volume} has the type gitRepo, which kubelets don't mount since Kubernetes 1.33")
+            }
             Hindrance::DiskFull => f.write_str("the node's disk is full"),
             Hindrance::NoAddress => f.write_str("no IP address is left for the pod"),
             Hindrance::NoNetworkAgent => f.write_str("the network plugin's agent does not run on its node"),

@@ -171,6 +171,8 @@ pub enum Decision {
         /// The namespaces in which components can't renew their Leases because of that.
         blocks_leases_in: Vec<Name>,
     },
+    /// A restore of etcd undoes the changes of objects since its snapshot.
+    Restored,
 }
 
 /// Why a kubelet evicts a pod. `Display` gives the first sentence of the kubelet's message.

@@ -4,11 +4,12 @@
 //!
 //! Each step is a task of its own, and tasks run side by side. A step ends when its command would
 //! return: `set image` and `scale` at once, `drain` and `delete` when the pods or objects are gone.
-//! A task repeats a request every second while the API server is unavailable.
+//! A task repeats a request every second while the API server is unavailable. Later steps then wait
+//! for it, so that the steps keep their `order`.
 //!
 //! A drain evicts all pods at once. It retries every 5 s where a PodDisruptionBudget refuses the
 //! eviction, and checks every second whether the evicted pods are gone. [`Drain`] decides which
-//! pods it evicts.
+//! pods it evicts. Like kubectl, it leaves a pod that comes to the node after its first look.
 //!
 //! Invariant: `due` holds each task that has a next time, under that time.
 
@@ -16,6 +17,7 @@ mod add;
 pub mod apply;
 pub mod drain;
 pub mod etcdctl;
+mod order;
 mod replace;
 mod resize;
 mod taint;
@@ -30,6 +32,7 @@ use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, Detail, StepRole};
 use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, MachineOp, Outbox};
 use drain::EvictionAnswer;
+use order::StepOrder;
 use replace::PairTask;
 use resize::ResizeStage;
 
@@ -56,6 +59,9 @@ pub struct Step {
     pub may_fail: bool,
     /// Whether the step applies the scenario's workload, and is none of the steps that it lists.
     pub is_workload: bool,
+    /// Whether the step is an arrival of a trace. Those come from many users, who don't wait for
+    /// each other.
+    pub is_arrival: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -104,6 +110,10 @@ const EVICTION_RETRY: Duration = Duration::from_secs(5);
 /// we repeat a failed request.
 const POLL: Duration = Duration::from_secs(1);
 
+/// For this long, the control plane may still be booting. The operator waits for it with a
+/// back-off, as all other clients do.
+const BOOT: Duration = Duration::from_secs(10);
+
 /// How far a task has come.
 #[derive(Clone, Debug, PartialEq)]
 enum Stage {
@@ -119,7 +129,7 @@ enum Stage {
     },
     /// A drain first cordons the node,
     DrainCordon,
-    /// then lists its pods, until none is left,
+    /// then lists its pods, until none of the first list is left,
     DrainList,
     /// and evicts those that it found.
     DrainEvict {
@@ -133,6 +143,8 @@ enum Stage {
         begun: usize,
         ended: usize,
     },
+    /// A pair waits for the pause after an earlier one.
+    Pause,
     /// Waits until the ordered node is Ready.
     Join,
     /// Returns the machine of a drained node, and deletes its Node.
@@ -144,6 +156,25 @@ enum Stage {
         nth: usize,
     },
     Finished,
+}
+
+impl Stage {
+    /// Whether the command has yet to make its change. Otherwise it waits for the effects.
+    fn is_write(&self) -> bool {
+        match self {
+            Stage::Apply { .. } | Stage::Simple | Stage::DrainCordon | Stage::Resize(_) | Stage::Taint => true,
+            Stage::DeleteWait { .. }
+            | Stage::DrainList
+            | Stage::DrainEvict { .. }
+            | Stage::Replace { .. }
+            | Stage::Pause
+            | Stage::Join
+            | Stage::Remove
+            | Stage::Order
+            | Stage::JoinAll { .. }
+            | Stage::Finished => false,
+        }
+    }
 }
 
 #[derive(Clone)]
@@ -158,6 +189,8 @@ struct Task {
     /// The fact that records the beginning of the step. It causes everything that the step does.
     cause: Cause,
     has_failed: bool,
+    /// Whether it keeps its place among the steps if the API server is away.
+    is_ordered: bool,
     /// A request was repeated because its answer was lost. The first one may have taken effect.
     is_repeated: bool,
     /// When the task continues; `NEVER` while it waits for answers and once it is finished.
@@ -168,6 +201,8 @@ struct Task {
     written: bool,
     /// Drain: when it fails.
     gives_up: Time,
+    /// Drain: the UIDs of the pods in its first list.
+    found: Option<SortedSet<Name>>,
     /// Drain: pods whose eviction a budget has refused. Only the first refusal is recorded.
     protected: SortedSet<Key>,
     /// Drain: set if it is a part of the replacement of nodes.
@@ -208,7 +243,9 @@ impl Task {
             stage,
             cause: Cause::NONE,
             has_failed: false,
+            is_ordered: false,
             is_repeated: false,
+            found: None,
             next: at,
             waiting: 0,
             written: false,
@@ -237,6 +274,7 @@ pub struct Operator {
     due: SortedSet<(Time, usize)>,
     /// The last applied manifest of each object.
     applied: Map<Key, Arc<Object>>,
+    order: StepOrder,
     outputs: Vec<SessionOutput<Token>>,
 }
 
@@ -248,15 +286,16 @@ impl Operator {
         let mut tasks = Vec::new();
         if !workload.is_empty() {
             let task = Task::new(None, Action::Apply(workload), APPLY_WORKLOAD.into(), start);
-            tasks.push(Task { role: StepRole::Workload, ..task });
+            tasks.push(Task { role: StepRole::Workload, is_ordered: true, ..task });
         }
         for (number, step) in steps.into_iter().enumerate() {
             let task = Task::new(Some(number as u32), step.action, step.description, step.at);
-            tasks.push(Task { role: if step.is_workload { StepRole::Workload } else { task.role }, ..task });
+            let role = if step.is_workload { StepRole::Workload } else { task.role };
+            tasks.push(Task { role, is_ordered: !step.is_arrival, ..task });
         }
         let due = tasks.iter().enumerate().map(|(number, task)| (task.next, number)).collect();
-        let session = Session::new(config, stream);
-        Operator { session, tasks, due, applied: Map::default(), outputs: Vec::new() }
+        let session = Session::new(config, stream).for_commands(start + BOOT);
+        Operator { session, tasks, due, applied: Map::default(), order: StepOrder::default(), outputs: Vec::new() }
     }
 
     /// Remembers manifests that were applied before the run began.
@@ -284,6 +323,9 @@ impl Operator {
     fn with_task(&mut self, number: usize, work: impl FnOnce(&mut Operator)) {
         let before = self.tasks[number].next;
         work(self);
+        if !self.tasks[number].stage.is_write() {
+            self.order.remove(number);
+        }
         let after = self.tasks[number].next;
         if before != after {
             self.due.remove(&(before, number));
@@ -303,6 +345,9 @@ impl Operator {
             task.cause = out.record(Fact::new(Subject::Actor(Address::Operator), what).with(Detail::Step(task.role)));
         }
         out.because(task.cause);
+        if task.is_ordered && task.stage.is_write() && !self.order.admits(now, number) {
+            return;
+        }
         if now >= task.gives_up && matches!(task.stage, Stage::DrainList | Stage::DrainEvict { .. }) {
             let Action::Drain(Drain { timeout: Some(timeout), .. }) = &task.action else {
                 unreachable!("only a drain gives up")
@@ -323,6 +368,7 @@ impl Operator {
         let read_node = |name: &Name| (Verb::Get { key: Key::node(name), fresh: true }, Token::Task(number));
         let verbs: Vec<(Verb, Token)> = match (&task.stage, &task.action) {
             (Stage::Replace { .. }, _) => return self.start_pairs(now, number, out),
+            (Stage::Pause, _) => return self.end_pause(now, number, out),
             (Stage::Taint, Action::Taint(change)) => vec![read_node(&change.node)],
             (Stage::Resize(stage), Action::Patch { key, fields }) => {
                 Vec::from_iter(stage.request(key, fields).map(|verb| (verb, Token::Task(number))))
@@ -392,6 +438,7 @@ impl Operator {
         let task = &mut self.tasks[number];
         task.waiting -= 1;
         out.because(task.cause);
+        self.order.note_answer(number, result.as_ref().is_err_and(is_passing));
         if let Token::Evict(_, pod) = token {
             self.evicted(now, number, pod, &result, out);
             return;
@@ -467,13 +514,16 @@ impl Operator {
                 self.go_on(now, number, out);
             }
             (Stage::DrainList, Action::Drain(drain), Ok(Reply::List { items, .. })) => {
+                let uid = |stored: &Stored| stored.object.meta().uid.clone();
+                let found = task.found.get_or_insert_with(|| items.iter().map(uid).collect());
+                let items = Vec::from_iter(items.iter().filter(|stored| found.contains(&uid(stored))));
                 let pods = || items.iter().filter_map(|stored| stored.object.as_pod());
                 if let Some(refusal) = drain.refusal(pods()) {
                     let needs_force = drain.needing_force(pods());
                     return self.fail_for(number, &ApiError::new(Reason::Forbidden, refusal), needs_force, out);
                 }
                 let is_deleted = |stored: &&Stored| stored.object.as_pod().is_some_and(|pod| drain.deletes(pod));
-                let concerned = || items.iter().filter(is_deleted);
+                let concerned = || items.iter().copied().filter(is_deleted);
                 let is_deleting = |pod: &&Stored| pod.object.meta().is_deleting();
                 let left: Vec<Key> = concerned().filter(|pod| !is_deleting(pod)).map(|pod| pod.key.clone()).collect();
                 let terminating = concerned().any(|pod| is_deleting(&pod));
@@ -612,6 +662,9 @@ impl Actor for Operator {
         }
         self.outputs = outputs;
         self.run_due(now, out);
+        while let Some(number) = self.order.release() {
+            self.with_task(number, |operator| operator.go_on(now, number, out));
+        }
     }
 
     fn deadline(&self) -> Time {

@@ -19,6 +19,8 @@ pub struct Replacement {
     pub surge: usize,
     /// From the order of a machine until its kubelet starts.
     pub provisioning: Duration,
+    /// From the end of a pair until the next one begins in its place.
+    pub pause: Duration,
 }
 
 /// An old node and its successor.
@@ -58,15 +60,33 @@ impl Operator {
             let Some(pair) = replacement.pairs.get(*begun).filter(|_| has_room) else { return };
             *begun += 1;
             let (joins_first, provisioning) = (replacement.surge > 0, replacement.provisioning);
-            let mut child = Task::new(None, Action::Drain(pair.drain.clone()), task.description.clone(), now);
+            let pause = if *ended == 0 { Duration::ZERO } else { replacement.pause };
+            let mut child = Task::new(None, Action::Drain(pair.drain.clone()), task.description.clone(), now + pause);
             child.cause = task.cause;
             child.pair = Some(Box::new(PairTask { parent, pair: pair.clone(), joins_first, provisioning }));
-            if joins_first {
+            if pause > Duration::ZERO {
+                child.stage = Stage::Pause;
+            } else if joins_first {
                 out.machine(MachineOp::Order(pair.new, provisioning));
                 (child.stage, child.next) = (Stage::Join, now + provisioning);
             }
             self.due.insert((child.next, self.tasks.len()));
             self.tasks.push(child);
+        }
+    }
+
+    /// Begins a pair after its pause, unless another pair has failed meanwhile.
+    pub(super) fn end_pause(&mut self, now: Time, number: usize, out: &mut Outbox) {
+        let part = self.tasks[number].pair.clone().expect("only the task of a pair has this stage");
+        if self.tasks[part.parent].has_failed {
+            return self.finish(number, out);
+        }
+        let task = &mut self.tasks[number];
+        if part.joins_first {
+            out.machine(MachineOp::Order(part.pair.new, part.provisioning));
+            (task.stage, task.next) = (Stage::Join, now + part.provisioning);
+        } else {
+            (task.stage, task.next) = (Stage::DrainCordon, now);
         }
     }
 

@@ -12,6 +12,7 @@
 //! not from the next collection. The requests to metrics-server take no time.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use clustersim_base::digest::stable_hash;
@@ -48,6 +49,8 @@ pub struct MetricSources {
     pub traffic: Vec<RequestSource>,
     /// Metrics of the types `Pods`, `Object` and `External`, by name.
     pub named: BTreeMap<Name, NamedSource>,
+    /// The times in which no API for metrics responds.
+    pub outages: Vec<Range<Time>>,
 }
 
 /// What the containers of a workload use.

@@ -402,6 +402,9 @@ fn rivals(autoscaler: &HorizontalPodAutoscaler, cache: &Cache) -> Option<(&'stat
 
 /// The value of a metric, or upstream's reason why there is none.
 fn measure(pipeline: &MetricsPipeline, metric: &Metric, pods: &[&Pod], now: Time) -> Result<MetricReading, String> {
+    if pipeline.sources.outages.iter().any(|outage| outage.contains(&now)) {
+        return Err("unable to fetch metrics: the server is currently unable to handle the request".to_owned());
+    }
     let per_pod = |samples: Vec<_>, api: &str| match samples.iter().any(Option::is_some) {
         true => Ok(MetricReading::Pods(samples)),
         false => Err(format!("no metrics returned from {api} metrics API")),

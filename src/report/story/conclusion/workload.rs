@@ -5,7 +5,7 @@ use clustersim_base::{Duration, Order, SortedMap};
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::{Change, Key, Kind, Object, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::obstacle::{Obstacle, Refuser};
+use clustersim_simulator::engine::obstacle::{Obstacle, REJECTION_LOOP, Refuser};
 use clustersim_simulator::engine::record::Entry;
 
 use super::world::{Pod, World};
@@ -34,9 +34,9 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let pods: Vec<&Pod> = world.pods_of(key).filter(counts).collect();
     let mut lines: Vec<String> = Vec::new();
     let (refused, was_refused) = refused(world, key);
-    let refused = refused.or_else(|| pinned(world, key));
-    let is_pinned = matches!(refused, Some(Obstacle::Rejected { .. } | Obstacle::NoSuchNode(_)));
-    let troubled = pods.iter().filter(|pod| !is_pinned || !pod.containers.is_empty());
+    let refused = refused.or_else(|| rejection(world, key));
+    let is_rejected = matches!(refused, Some(Obstacle::Rejected { .. } | Obstacle::NoSuchNode(_)));
+    let troubled = pods.iter().filter(|pod| !is_rejected || !pod.containers.is_empty());
     let found: Vec<Obstacle> =
         troubled.filter_map(|pod| trouble::obstacle(world, pod).or_else(|| young(world, pod))).collect();
     let mut obstacles: Vec<String> = refused.iter().map(ToString::to_string).collect();
@@ -166,21 +166,28 @@ pub fn never_ran(world: &World, job: &Key) -> Option<String> {
     Some(format!("its {pods} never ran{}{why}", if why.is_empty() { "" } else { ": " }))
 }
 
-/// The obstacle of a workload whose template names a node.
-fn pinned(world: &World, key: &Key) -> Option<Obstacle> {
-    let node = world.record.object(key)?.workload()?.template.node()?;
-    if world.nodes.get(node).is_none_or(|node| node.removed.is_some()) {
+/// The obstacle of a workload whose pods kubelets reject, or whose template names a missing node.
+fn rejection(world: &World, key: &Key) -> Option<Obstacle> {
+    let named = world.record.object(key)?.workload()?.template.node();
+    if let Some(node) = named.filter(|node| world.nodes.get(node).is_none_or(|node| node.removed.is_some())) {
         return Some(Obstacle::NoSuchNode(node.into()));
     }
-    let all = || world.pods.values().filter(|pod| pod.owner == Some(key) && pod.containers.is_empty());
-    let rejected = || all().filter(|pod| pod.phase == Phase::Failed && !pod.reason.is_empty());
+    let all = || world.pods.values().filter(|pod| pod.owner == Some(key));
+    let rejected =
+        || all().filter(|pod| pod.containers.is_empty() && pod.phase == Phase::Failed && !pod.reason.is_empty());
     let (last, pods) = (rejected().max_by_key(|pod| pod.created.id)?, rejected().count());
+    let has_got_further =
+        |pod: &Pod| pod.created.id > last.created.id && (pod.unschedulable.is_some() || !pod.containers.is_empty());
+    if named.is_none() && (pods < REJECTION_LOOP || all().any(has_got_further)) {
+        return None;
+    }
     let message = world.warning(last.key, &[last.reason]).map(|(_, version)| version.message.trim().into());
     Some(Obstacle::Rejected {
-        node: node.into(),
+        node: last.node?.into(),
         reason: last.reason.into(),
         message: message.unwrap_or_default(),
         pods,
+        is_pinned: named.is_some(),
     })
 }
 

@@ -282,7 +282,7 @@ impl<'r> Pod<'r> {
                     self.reported = Some(text);
                     self.ended = Some((text.as_str(), decision));
                 }
-                Decision::Other | Decision::Webhook { .. } => self.reported = Some(text),
+                Decision::Other | Decision::Webhook { .. } | Decision::Restored => self.reported = Some(text),
             },
             _ => {}
         }

@@ -14,6 +14,7 @@ mod freeze;
 mod kill;
 mod kube_proxy_stall;
 mod kubelet_down;
+mod metrics_down;
 mod mount_failure;
 mod partition;
 mod pause;

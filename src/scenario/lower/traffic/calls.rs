@@ -130,7 +130,7 @@ impl Lowering<'_> {
                 behaviour.containers.iter().map(|(name, own)| (at(&at(&path, "containers"), name), Some(name), own));
             let images = behaviour.images.iter().map(|(image, own)| (at(&at(&path, "images"), image), None, own));
             for (path, container, own) in containers.chain(images).chain([(path.clone(), None, &common)]) {
-                self.check_callees(own, (&workloads, container), &lowered, &path);
+                self.check_callees(own, (&workloads, container), &mut lowered, &path);
             }
         }
         let calls = scenario.behaviours.values().flat_map(|it| {
@@ -142,12 +142,13 @@ impl Lowering<'_> {
         lowered
     }
 
-    /// Warns of hosts that don't exist, and of needs of probes that don't.
+    /// Warns of hosts that don't exist, and of needs of probes that don't. Adds the API server to
+    /// `external` if it is called.
     fn check_callees(
         &mut self,
         written: &file::ContainerBehaviour,
         (workloads, container): (&[Key], Option<&String>),
-        external: &BTreeMap<Name, Distribution>,
+        external: &mut BTreeMap<Name, Distribution>,
         path: &str,
     ) {
         let objects: Vec<Arc<Object>> = workloads.iter().filter_map(|key| self.objects.get(key).cloned()).collect();
@@ -155,8 +156,13 @@ impl Lowering<'_> {
         let needs = || written.needs.iter().flatten().enumerate();
         let calls = written.calls.iter().flatten().enumerate().map(|(index, it)| (format!("calls[{index}]"), &it.host));
         let hosts = needs().filter_map(|(index, it)| Some((format!("needs[{index}]"), it.host.as_ref()?)));
-        for (field, host) in calls.chain(hosts).filter(|(_, host)| !external.contains_key(host.as_str())) {
-            if self.service_at(host, &object.meta().namespace).is_none() && !self.is_served {
+        for (field, host) in calls.chain(hosts) {
+            if external.contains_key(host.as_str()) {
+                continue;
+            }
+            if plan::is_api_server(host, &object.meta().namespace) {
+                external.insert(Name::new(host), presets::service_time());
+            } else if self.service_at(host, &object.meta().namespace).is_none() && !self.is_served {
                 let services = self.objects.keys().filter(|key| key.kind() == Kind::Service).map(Key::name);
                 let known: Vec<&str> = services.chain(external.keys().map(|host| &**host)).collect();
                 let message = format!(

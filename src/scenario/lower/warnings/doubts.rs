@@ -126,6 +126,9 @@ pub fn containers(spec: &PodSpec) -> impl Iterator<Item = &Container> {
 }
 
 fn unstartable(spec: &PodSpec) -> Option<String> {
+    if let Some(volume) = spec.git_repo_volume() {
+        return Some(format!("the volume {} has the type gitRepo, which no kubelet mounts", volume.name));
+    }
     containers(spec).find_map(|container| {
         let why = match image_reference::check(&container.image) {
             Err(error) => format!("its image is {} ({error})", short(&container.image)),

@@ -2,21 +2,31 @@
 
 use std::cell::OnceCell;
 
-use clustersim_base::{Map, Name, Order, SortedMap, Time};
+use clustersim_base::{Duration, Map, Name, Order, SortedMap, Time};
 use clustersim_controllers::job::FINALIZER;
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
 use clustersim_objects::pod::environment::Instance;
 use clustersim_objects::volume::AccessMode::{ReadWriteOnce, ReadWriteOncePod};
-use clustersim_objects::{ConditionStatus, Conditions, ContainerState, ContainerStatus, Key, Kind, Meta, Phase, Pod};
+use clustersim_objects::{
+    ConditionStatus, Conditions, ContainerState, ContainerStatus, Key, Kind, Meta, Object, Phase, Pod,
+};
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::PullError;
 use clustersim_scheduler::{DEFAULT_SCHEDULER, Unfit};
 
 use super::claims::Storage;
-use super::{LastExit, Obstacle};
+use super::{LastExit, Obstacle, REJECTION_LOOP};
 use crate::engine::record::{Entry, EventObject, UnreachedHost};
 use crate::engine::run::observer::Observer;
+use crate::engine::run::observer::rejections::Rejections;
+
+/// A kubelet has admitted or rejected a new pod within this time.
+const ADMISSION: Duration = Duration::from_secs(10);
+
+fn template_node(workload: &Object) -> Option<&str> {
+    workload.workload()?.template.node()
+}
 
 /// A run at one instant.
 pub struct Finder<'r> {
@@ -53,7 +63,7 @@ impl<'r> Finder<'r> {
     }
 
     /// The obstacles that keep workloads from having pods at all. The API server has refused their
-    /// last pod, or the kubelet that their template names refuses them.
+    /// last pod, kubelets reject each one, or their template names a node that does not exist.
     pub fn of_workloads(&self) -> SortedMap<Key, Obstacle> {
         let mut failed: Vec<_> = self.events.iter().filter(|event| *event.reason == "FailedCreate").collect();
         failed.order_by_key(|event| event.versions().last().map(|version| version.last));
@@ -62,22 +72,27 @@ impl<'r> Finder<'r> {
             let owner = creator.object.meta().controller().and_then(|owner| owner.key(key.namespace()));
             Some((owner.unwrap_or_else(|| key.clone()), Obstacle::refused(&event.versions().last()?.message)?))
         });
-        let pinned =
-            self.observer.truth().select(|it| it.object.workload().is_some_and(|it| it.template.node().is_some()));
-        refusals.chain(pinned.iter().filter_map(|it| Some((it.key.clone(), self.of_pinned(&it.key)?)))).collect()
+        let mut all = SortedMap::from_iter(refusals);
+        for (workload, rejections) in self.observer.rejections.all() {
+            all.extend(self.of_rejected(workload, rejections).map(|obstacle| (workload.clone(), obstacle)));
+        }
+        for stored in self.observer.truth().select(|stored| template_node(&stored.object).is_some()) {
+            let missing = template_node(&stored.object).filter(|node| self.observer.get(&Key::node(node)).is_none());
+            all.extend(missing.map(|node| (stored.key.clone(), Obstacle::NoSuchNode(Name::new(node)))));
+        }
+        all
     }
 
-    /// The obstacle of a workload whose template names a node.
-    fn of_pinned(&self, workload: &Key) -> Option<Obstacle> {
-        let node = Name::new(self.observer.get(workload)?.object.workload()?.template.node()?);
-        if self.observer.get(&Key::node(&node)).is_none() {
-            return Some(Obstacle::NoSuchNode(node));
-        }
-        let never_ran = |pod: &&Pod| pod.status.phase == Phase::Failed && pod.status.pod_ip.is_none();
-        let rejected = || self.observer.pods(workload).filter(never_ran).filter(|pod| !pod.status.reason.is_empty());
-        let status = &rejected().max_by_key(|pod| pod.meta.creation_timestamp)?.status;
-        let (reason, message) = (Name::new(&status.reason), Name::new(&status.message));
-        Some(Obstacle::Rejected { node, reason, message, pods: rejected().count() })
+    /// `None` if a few rejections were a passing matter, or a later pod has met another obstacle.
+    fn of_rejected(&self, workload: &Key, rejections: &Rejections) -> Option<Obstacle> {
+        let Rejections { pods, at, node, reason, message } = rejections.clone();
+        let is_pinned = template_node(&self.observer.get(workload)?.object).is_some();
+        let has_got_further = |pod: &Pod| {
+            let created = pod.meta.creation_timestamp.unwrap_or_default();
+            pod.is_active() && created >= at.truncate_to_second() && self.now.since(created) > ADMISSION
+        };
+        let is_loop = (is_pinned || pods >= REJECTION_LOOP) && !self.observer.pods(workload).any(has_got_further);
+        is_loop.then_some(Obstacle::Rejected { node, reason, message, pods, is_pinned })
     }
 
     /// `None` if the pod is available or has done its work.

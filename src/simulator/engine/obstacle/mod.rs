@@ -34,6 +34,9 @@ pub use exits::{ExitReason, LastExit};
 pub use finder::{Finder, claim_holder, finalizers};
 pub use messages::missing_class;
 
+/// This many rejected pods of a workload are a loop, and no race with the scheduler.
+pub const REJECTION_LOOP: usize = 3;
+
 /// Why a pod does not exist, has no node, does not start, does not serve, or does not end.
 /// `Display` is the cause as a clause without the pod's name, and is empty if nothing is known.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -68,12 +71,14 @@ pub enum Obstacle {
     /// The pod's `nodeName` names no node.
     NoSuchNode(Name),
 
-    /// The kubelet has refused this many pods whose template names its node.
+    /// Kubelets have refused this many pods, the last one on `node`.
     Rejected {
         node: Name,
         reason: Name,
         message: Name,
         pods: usize,
+        /// Whether the template names the node.
+        is_pinned: bool,
     },
     /// `why` is the fault behind it, or the state of the node.
     NodeLost {
@@ -263,7 +268,10 @@ impl Obstacle {
                 format!("add a larger node, unless the request of {resource} is a mistake").into()
             }
             NoStorageClass(class) => Remedy::CreateStorageClass { class: class.clone() },
-            NoSuchNode(_) | Rejected { .. } => "replace nodeName by a nodeSelector or node affinity".into(),
+            NoSuchNode(_) | Rejected { is_pinned: true, .. } => {
+                "replace nodeName by a nodeSelector or node affinity".into()
+            }
+            Rejected { .. } => "keep the pods off such nodes, or remove what their kubelets refuse".into(),
             VolumeInUse { holder: Some(_), .. } => {
                 "give each pod a PersistentVolumeClaim of its own, or use a ReadWriteMany volume".into()
             }
@@ -333,6 +341,7 @@ fn against(hindrance: &Hindrance) -> Remedy {
             call.setback.blockage().map_or_else(|| restore().into(), Remedy::of_blockage)
         }
         Hindrance::InDump(diagnosis) => diagnosis.advice.to_string().into(),
+        Hindrance::GitRepoVolume { .. } => "let an init container clone the repository into an emptyDir".into(),
         Hindrance::DiskFull => "free space on the node's disk".into(),
         Hindrance::NoAddress => "enlarge the subnet, or lower maxPods to the addresses of a node".into(),
         Hindrance::Mount { .. } => "cordon that node, and delete the pod".into(),

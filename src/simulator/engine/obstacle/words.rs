@@ -121,9 +121,13 @@ impl fmt::Display for Obstacle {
             }
             NoStorageClass(class) => write!(f, "{UNBOUND}: the StorageClass {class} does not exist"),
             NoSuchNode(node) => write!(f, "its nodeName is {node}, and no such node exists"),
-            Rejected { node, reason, message, pods } => {
+            Rejected { node, reason, message, pods, is_pinned } => {
                 let pods = count(*pods, "pod");
-                write!(f, "the template's nodeName is {node}, whose kubelet has refused {pods} ({reason})")?;
+                if *is_pinned {
+                    write!(f, "the template's nodeName is {node}, whose kubelet has refused {pods} ({reason})")?;
+                } else {
+                    write!(f, "kubelets have refused {pods}, the last on {node} ({reason})")?;
+                }
                 if message.is_empty() { Ok(()) } else { write!(f, ": {message}") }
             }
             NodeLost { why, .. } | Failed(why) => f.write_str(why),

@@ -131,6 +131,16 @@ pub fn service_of_host<'h>(
     }
 }
 
+/// The Service that leads to the API servers.
+pub fn api_service() -> Key {
+    Key::new(Kind::Service, "default", "kubernetes")
+}
+
+/// Whether a pod in this namespace reaches the API servers under this name.
+pub fn is_api_server(host: &str, namespace: &str) -> bool {
+    service_of_host(host, namespace, &|_| true) == Some((api_service(), None))
+}
+
 /// The most calls that a request makes one below the other.
 pub(crate) const DEEPEST: usize = 16;
 

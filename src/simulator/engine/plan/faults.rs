@@ -92,6 +92,7 @@ macro_rules! every_fault {
             route_loss       "routeLoss"       RouteLoss       "route loss"       undone
                 [StopsPods DropsRequests HiddenOnNode];
             client           "client"          ClientTrouble   "client trouble"   undone [];
+            metrics_down     "metricsDown"     MetricsDown     "metrics down"     undone [];
         }
     };
 }
@@ -178,6 +179,21 @@ pub struct SlowLink {
 pub struct UnreliableLink {
     pub on: Link,
     pub how: Unreliable,
+}
+
+/// The APIs for resource, custom and external metrics fail.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MetricsDown {
+    pub on: MetricsApis,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct MetricsApis;
+
+impl Target for MetricsApis {
+    fn names(&self, _machines: &[Name]) -> Vec<Name> {
+        Vec::new()
+    }
 }
 
 /// The image registry does not answer.

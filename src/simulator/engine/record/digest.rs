@@ -120,6 +120,7 @@ impl Writer<'_> {
             Hindrance::InDump(_) => self.number(16u8),
             Hindrance::Rejected(why) => self.number(17u8).number(u32::from(why.status().unwrap_or(0))),
             Hindrance::ServerEnds(_) => self.number(18u8),
+            Hindrance::GitRepoVolume { volume } => self.number(19u8).text(volume),
             Hindrance::NoAddress => self.number(40u8),
             Hindrance::NoNetworkAgent => self.number(41u8),
             Hindrance::Needs(call) => self.number(61u8).text(&call.path()),

@@ -39,9 +39,13 @@ pub fn of(
         let runs = observer.runs(now, key);
         (runs.missed > 0).then(|| MissedRuns { cron_job: key.clone(), runs: runs.missed, first: runs.first_missed })
     });
+    let finder = Finder::new(now, observer, facts, events).with_unreached(&unreached);
+    let of_workloads = finder.of_workloads();
+    let waiting = waiting(now, observer, &finder, &of_workloads);
     Ending {
         rollouts: rollouts.collect(),
-        waiting: waiting(now, observer, &Finder::new(now, observer, facts, events).with_unreached(&unreached)),
+        rejected: rejected(&waiting, &of_workloads),
+        waiting,
         missed_runs: missed_runs.collect(),
         held: held(observer),
         unreached,
@@ -82,8 +86,24 @@ pub fn holding(namespace: &str, held: &[HeldObject]) -> Option<String> {
     Some(format!("{object} has the {}{more}", Obstacle::finalizer_names(finalizers)))
 }
 
+/// Whether an obstacle of a workload lets its pods be created, and then ends each of them.
+fn ends_each_pod(obstacle: &Obstacle) -> bool {
+    !matches!(obstacle, Obstacle::Refused { .. })
+}
+
+fn rejected(waiting: &[WaitingPods], of_workloads: &SortedMap<Key, Obstacle>) -> Vec<Key> {
+    let never_started = waiting.iter().filter(|group| group.first.is_none());
+    let workloads = never_started.filter_map(|group| group.workload.clone());
+    workloads.filter(|workload| of_workloads.get(workload).is_some_and(ends_each_pod)).collect()
+}
+
 /// The pods that are not available, grouped by workload and reason.
-fn waiting(now: Time, observer: &Observer, finder: &Finder) -> Vec<WaitingPods> {
+fn waiting(
+    now: Time,
+    observer: &Observer,
+    finder: &Finder,
+    of_workloads: &SortedMap<Key, Obstacle>,
+) -> Vec<WaitingPods> {
     let mut groups: SortedMap<_, WaitingPods> = SortedMap::new();
     let mut add = |new: WaitingPods| {
         let key = (new.workload.clone(), new.state.clone(), new.reason.clone(), new.volume_in.clone());
@@ -94,8 +114,6 @@ fn waiting(now: Time, observer: &Observer, finder: &Finder) -> Vec<WaitingPods> 
         true => pod.meta.is_deleting() && !finalizers(&pod.meta).is_empty(),
         false => pod.meta.is_deleting() || !pod.is_available(finder.min_ready_seconds(key), now),
     };
-    let of_workloads = finder.of_workloads();
-    let is_pinned = |obstacle: &Obstacle| !matches!(obstacle, Obstacle::Refused { .. });
     // They are few. A run may end with a million available pods.
     let pods = observer.truth().select(|stored| stored.object.as_pod().is_some_and(|pod| waits(&stored.key, pod)));
     for (key, pod) in pods.into_iter().filter_map(|stored| Some((&stored.key, stored.object.as_pod()?))) {
@@ -105,7 +123,7 @@ fn waiting(now: Time, observer: &Observer, finder: &Finder) -> Vec<WaitingPods> 
         let holds = workload.is_some_and(|workload| workload.kind() == Kind::StatefulSet);
         let is_replaced = pod.meta.is_deleting() && !holds && !matches!(obstacle, Obstacle::Finalizers(_));
         let is_next = pod.status.container_statuses.is_empty()
-            && workload.and_then(|workload| of_workloads.get(workload)).is_some_and(is_pinned);
+            && workload.and_then(|workload| of_workloads.get(workload)).is_some_and(ends_each_pod);
         if is_replaced || is_next {
             continue;
         }
@@ -118,12 +136,15 @@ fn waiting(now: Time, observer: &Observer, finder: &Finder) -> Vec<WaitingPods> 
         let volume_in = if needs_node { finder.volume_out_of_reach(pod) } else { None };
         add(WaitingPods { first: Some(key.clone()), since, is_outdated, volume_in, ..group });
     }
-    for (workload, obstacle) in &of_workloads {
+    for (workload, obstacle) in of_workloads {
         let tally = observer.tally(workload);
         let started =
             || observer.pods(workload).filter(|pod| pod.is_active() && !pod.status.container_statuses.is_empty());
-        let (state, has) =
-            if is_pinned(obstacle) { (NOT_RUNNING, started().count() as u64) } else { (NOT_CREATED, tally.current) };
+        let (state, has) = if ends_each_pod(obstacle) {
+            (NOT_RUNNING, started().count() as u64)
+        } else {
+            (NOT_CREATED, tally.current)
+        };
         if has < tally.wanted {
             add(group(Some(workload), tally.wanted - has, state, obstacle));
         }

@@ -20,7 +20,7 @@ use clustersim_apiserver::ApiServer;
 use clustersim_apiserver::webhooks::outside::Registered;
 use clustersim_autoscalers::Autoscaler;
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Incarnation, Name, Revision, SortedMap, SortedSet, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Name, Revision, SortedMap, SortedSet, Time};
 use clustersim_clients::event_writer::{EVENT, EventWriter};
 use clustersim_clients::operator::Operator;
 use clustersim_clients::operator::etcdctl::Etcdctl;
@@ -33,7 +33,7 @@ use clustersim_kubelet::Kubelet;
 use clustersim_objects::kinds::lease::NODE_LEASES;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Kind};
-use clustersim_protocol::wire::etcd::Applied;
+use clustersim_protocol::wire::etcd::{Applied, StoreSnapshot};
 use clustersim_protocol::wire::{
     Actor, Address, Conn, DiskRecord, Input, MachineId, Member, Message, NodeId, Outbox, Provision, Replica,
 };
@@ -78,6 +78,8 @@ pub struct Cluster {
     has_objects: bool,
     /// The snapshot from which the etcd cluster was last restored.
     restored: Option<Arc<clustersim_protocol::wire::raft::Snapshot>>,
+    /// Its contents, until the observer has them.
+    unrecorded_restore: Option<Box<StoreSnapshot>>,
     pub(super) servers: Vec<Option<Box<ApiServer>>>,
     pub(super) managers: Vec<Option<Box<Manager>>>,
     pub(super) schedulers: Vec<Option<Box<Scheduler>>>,
@@ -187,6 +189,7 @@ impl Cluster {
             has_histories: plan.etcd_load.iter().any(|load| load.records),
             has_objects: !plan.api_servers.is_empty(),
             restored: None,
+            unrecorded_restore: None,
             servers: (0..plan.api_servers.len()).map(|_| None).collect(),
             managers: (0..plan.managers.len()).map(|_| None).collect(),
             schedulers: (0..plan.schedulers.len()).map(|_| None).collect(),
@@ -571,17 +574,25 @@ impl Actors for Cluster {
         // All members of a restored cluster get the same snapshot, so handle each snapshot once.
         if self.restored.as_ref().is_none_or(|last| !Arc::ptr_eq(last, snapshot)) {
             self.restored = Some(snapshot.clone());
-            self.checks.restored(
-                &clustersim_etcd::store::Store::from_snapshot(&snapshot.state).newest(),
-                recorder.histories(),
-            );
+            let contents = clustersim_etcd::store::Store::from_snapshot(&snapshot.state).newest();
+            self.checks.restored(&contents, recorder.histories());
             recorder.etcd_restored();
+            self.unrecorded_restore = Some(Box::new(contents));
         }
         Some(snapshot.state.revision)
     }
 
+    fn record_restore(&mut self, now: Time, cause: Cause, recorder: &mut Recorder, out: &mut Outbox) {
+        if let Some(contents) = self.unrecorded_restore.take() {
+            self.expectations.advance(now, &self.observer, recorder);
+            self.observer.restore(now, cause, &contents, recorder, out);
+            self.expectations.changed(now, &self.observer, recorder);
+        }
+    }
+
     fn preload(&mut self, now: Time, stored: &[clustersim_objects::Stored], recorder: &mut Recorder, out: &mut Outbox) {
         self.checks.controllers.preload(stored);
+        self.checks.clients.preload(stored.iter().map(|stored| stored.revision).max().unwrap_or_default());
         self.observer.preload(now, stored, recorder, out);
     }
 

@@ -9,14 +9,16 @@
 //! samples are evaluated on it.
 
 mod facts;
+pub(crate) mod rejections;
 mod replaced;
+mod restore;
 
 use std::sync::Arc;
 
 use clustersim_base::{Cause, LazyOrder, Map, Name, Order, Revision, SortedMap, Time};
 use clustersim_objects::{Key, Kind, List, Meta, Object, ObjectsByKey, OwnerReference, Pod, Stored, Transition};
 use clustersim_protocol::wire::Outbox;
-use clustersim_protocol::wire::etcd::{Applied, WatchEvent};
+use clustersim_protocol::wire::etcd::{Applied, KeyValue};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 
 use self::facts::{Commit, describe, record};
@@ -126,6 +128,7 @@ pub struct Observer {
     pub(crate) statuses: StatusLog,
     /// The restarts of containers since the start, by workload or pod without a controller.
     restarts: Map<Key, u64>,
+    pub(crate) rejections: rejections::RejectionLog,
     violations: Vec<Breach>,
     /// (pods, cpu in milli-CPU, memory in bytes) requested on each node, by node name.
     requested: Map<Name, (u32, i64, i64)>,
@@ -152,8 +155,10 @@ impl Observer {
     /// except for Leases, which produce no facts.
     pub fn preload(&mut self, at: Time, objects: &[Stored], recorder: &mut Recorder, out: &mut Outbox) {
         self.truth.reserve(objects.len());
-        let ignored = self.ignored;
-        for stored in objects.iter().filter(|it| it.key.kind() != Kind::Lease && Some(it.key.kind()) != ignored) {
+        for stored in objects {
+            if !self.follows(stored.key.kind()) {
+                continue;
+            }
             self.revision = self.revision.max(stored.revision);
             let commit = Commit { at, revision: stored.revision, cause: Cause::NONE };
             self.change(commit, &stored.key, Some(stored.clone()), recorder, out);
@@ -184,30 +189,60 @@ impl Observer {
         touched.clear();
         for event in &applied.events {
             let Some(key) = Key::from_path(&event.kv.key) else { continue };
-            if key.kind() == Kind::Lease || Some(key.kind()) == self.ignored {
+            if !self.follows(key.kind()) {
                 continue;
             }
             let commit = Commit { at, revision: applied.revision, cause: applied.cause };
-            let new = stored(&key, event);
+            let new = if event.deleted { None } else { stored(&key, &event.kv) };
             if self.ignored.is_some()
                 && ["ConfigMap", "Secret"].contains(&key.kind().name())
                 && let Some(old) = self.truth.get(&key)
             {
                 self.replaced_settings.add(at, applied.revision, old);
             }
-            if let Some(changes) = &mut self.changes {
-                changes.objects.extend(new.as_ref().or_else(|| self.truth.get(&key)).cloned());
-            }
-            if key.kind() == Kind::Pod {
-                self.change_pod(commit, &key, new, recorder, out).into_iter().flatten().for_each(|it| touched.push(it));
-            } else if let Some(workload) = self.change_other(commit, &key, new, recorder, out) {
-                touched.push(self.number_of(&workload));
-            }
+            self.change_and_touch(commit, &key, new, &mut touched, recorder, out);
         }
+        self.retally_touched(at, Cause::revision(applied.revision), touched, recorder, out);
+    }
+
+    fn follows(&self, kind: Kind) -> bool {
+        kind != Kind::Lease && Some(kind) != self.ignored
+    }
+
+    /// Handles the change of one object, and adds the numbers of its workloads to `touched`.
+    #[inline]
+    fn change_and_touch(
+        &mut self,
+        commit: Commit,
+        key: &Key,
+        new: Option<Stored>,
+        touched: &mut Vec<u32>,
+        recorder: &mut Recorder,
+        out: &mut Outbox,
+    ) {
+        if let Some(changes) = &mut self.changes {
+            changes.objects.extend(new.as_ref().or_else(|| self.truth.get(key)).cloned());
+        }
+        if key.kind() == Kind::Pod {
+            self.change_pod(commit, key, new, recorder, out).into_iter().flatten().for_each(|it| touched.push(it));
+        } else if let Some(workload) = self.change_other(commit, key, new, recorder, out) {
+            touched.push(self.number_of(&workload));
+        }
+    }
+
+    #[inline]
+    fn retally_touched(
+        &mut self,
+        at: Time,
+        cause: Cause,
+        mut touched: Vec<u32>,
+        recorder: &mut Recorder,
+        out: &mut Outbox,
+    ) {
         touched.order_by_key(|number| &self.workloads[*number as usize].key);
         touched.dedup();
         for &number in &touched {
-            self.retally(at, number, Cause::revision(applied.revision), recorder, out);
+            self.retally(at, number, cause, recorder, out);
         }
         if let Some(changes) = &mut self.changes {
             changes.workloads.extend(touched.iter().map(|number| self.workloads[*number as usize].key.clone()));
@@ -435,6 +470,9 @@ impl Observer {
             if restarts > 0 {
                 *self.restarts.entry(workload.unwrap_or(key).clone()).or_default() += restarts;
             }
+            if let Some(workload) = workload {
+                self.rejections.note(commit.at, workload, was, is);
+            }
             self.check_bound_once(key, was, is, commit.revision);
         }
         if !was.zip(is).is_some_and(|(was, is)| was.occupies_the_same_as(is)) {
@@ -568,20 +606,20 @@ impl Observer {
         let workload = &mut self.workloads[number as usize];
         debug_assert_eq!(workload.declared, Declared::from_stored(self.truth.get(&workload.key)));
         let tally = workload.count();
-        if workload.recorded.replace(tally) != Some(tally) {
+        let previous = workload.recorded.replace(tally);
+        if previous != Some(tally) {
             let Tally { wanted, current, ready, available } = tally;
+            // The old pods of a rollout may be enough, while each new one is rejected.
+            if ready >= wanted && ready > previous.map_or(0, |previous| previous.ready) {
+                self.rejections.forget(&workload.key);
+            }
             let what = What::Replicas { revision: self.revision, wanted, current, ready, available };
             recorder.record(at, out.next_fact_id(), cause, Fact::new(Subject::Object(workload.key.clone()), what));
         }
     }
 }
 
-fn stored(key: &Key, event: &WatchEvent) -> Option<Stored> {
-    let object = event.kv.value.as_object().filter(|_| !event.deleted)?;
-    Some(Stored {
-        key: key.clone(),
-        revision: event.kv.mod_revision,
-        cause: event.kv.cause,
-        object: Arc::clone(object),
-    })
+fn stored(key: &Key, pair: &KeyValue) -> Option<Stored> {
+    let object = Arc::clone(pair.value.as_object()?);
+    Some(Stored { key: key.clone(), revision: pair.mod_revision, cause: pair.cause, object })
 }

@@ -26,6 +26,7 @@ mod freeze;
 mod kill;
 mod kube_proxy_stall;
 mod kubelet_down;
+mod metrics_down;
 mod mount_failure;
 pub(super) mod partition;
 mod pause;

@@ -255,6 +255,7 @@ impl Run {
         let unreached = engine.host.unreached_hosts();
         let mut ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events, unreached);
         ending.unanswered = unanswered;
+        ending.held_removals = engine.actors.held_removals();
         ending.denied_calls = engine.host.denied_calls(now, engine.actors.observer(), &engine.recorder);
         ending.response_times = engine.actors.response_times();
         ending.largest_pods = engine.host.starvations.largest_pods.clone();

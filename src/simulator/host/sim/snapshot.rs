@@ -42,6 +42,7 @@ impl Run {
             rentals: recorder.ledger.rentals.clone(),
             ..Record::default()
         };
+        record.ending.held_removals = self.engine.actors.held_removals();
         record.ending.denied_calls = self.engine.host.denied_calls(now, observer, recorder);
         Run::add_delays(&self.plan, &self.engine.host, &mut record);
         if let Some(hosts) = self.hosts() {

@@ -2,8 +2,10 @@
 
 use clustersim_analysis::Model;
 use clustersim_base::{Duration, Name};
+use clustersim_protocol::wire::scaling::{Blocker, Removal};
 use clustersim_scenario::units::format_duration;
 use clustersim_simulator::engine::plan::{Impact, Plan};
+use clustersim_simulator::engine::record::Record;
 use serde_json::json;
 
 use super::{Sign, Suspects};
@@ -12,6 +14,18 @@ use super::{Sign, Suspects};
 const DETECTION: Duration = Duration::from_secs(30);
 
 impl Suspects {
+    pub(super) fn read_held_removals(&mut self, record: &Record) {
+        for held in &record.ending.held_removals {
+            if held.why == Removal::Expired {
+                self.note(Sign::Expiry);
+            }
+            if let Blocker::Budget(budget) = &held.blocker {
+                self.note(Sign::Budget);
+                self.objects.insert(budget.clone(), 3);
+            }
+        }
+    }
+
     pub(super) fn read_faults(&mut self, model: &Model, plan: &Plan) {
         for fault in model.faults() {
             if fault.variant.has(Impact::WithholdsMachines) {

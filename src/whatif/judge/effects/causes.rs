@@ -4,11 +4,12 @@
 use clustersim_analysis::model::path_name;
 use clustersim_base::words::{count, some_of};
 use clustersim_base::{Duration, Time};
-use clustersim_objects::{Key, Kind, Object, Phase, Pod, RolloutState};
+use clustersim_objects::{Key, Kind, Object, Pod, RolloutState};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_report::waiting;
 use clustersim_scheduler::Unfit;
 use clustersim_simulator::engine::obstacle::{Obstacle, Refuser};
+use clustersim_simulator::engine::plan::symptom::{NodeError, Symptom, Trouble};
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::Explanation;
@@ -42,7 +43,8 @@ fn of_waiting_pods(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
     }
     if let Some(pod) = pods().find(holds) {
         let cause = format!("a StatefulSet does not replace {} while its lost Node exists", path_name(&pod.key()));
-        return Some(Explanation::new(cause).instead(Remedy::DeleteNode { node: pod.node.clone()? }));
+        let why = Explanation::new(cause).instead(Remedy::DeleteNode { node: pod.node.clone()? });
+        return Some(unless_kubelet_runs(run, pod, why));
     }
     let waits = run.troubles().waiting.get(workload).map_or(&[][..], Vec::as_slice);
     let groups = Vec::from_iter(waits.iter().map(|(group, _)| group));
@@ -55,11 +57,10 @@ fn of_waiting_pods(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
     if let Some(Some(obstacle @ Obstacle::Refused { .. })) = &of_workload {
         return Some(why_refused(run, workload, obstacle));
     }
-    if let Some(Some(obstacle)) = of_workload.as_ref().filter(|_| groups.is_empty()) {
+    if let Some(Some(obstacle)) = &of_workload
+        && (groups.is_empty() || matches!(obstacle, Obstacle::Rejected { is_pinned: false, .. }))
+    {
         return Some(Explanation::new(obstacle.to_string()).due_to(obstacle, workload));
-    }
-    if let Some(why) = why_rejected(run, workload).filter(|_| !matches!(of_workload, Some(Some(_)))) {
-        return Some(why);
     }
     let of_pods = waits.iter().filter_map(|(_, obstacle)| obstacle.clone());
     let obstacles = of_workload.flatten().into_iter().chain(of_pods);
@@ -76,17 +77,6 @@ fn of_waiting_pods(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
         }
         _ => why,
     })
-}
-
-/// `None` unless kubelets have refused several new pods of a workload, and none of its new pods
-/// has run.
-fn why_rejected(run: &ObservedRun, workload: &Key) -> Option<Explanation> {
-    let new: Vec<&Pod> = run.pods(workload).filter(|pod| run.old(&pod.key()).is_none()).collect();
-    let rejected: Vec<_> = new.iter().filter(|pod| pod.status.phase == Phase::Failed).collect();
-    let status = &rejected.get(1).filter(|_| new.iter().all(|pod| pod.status.pod_ip.is_none()))?.status;
-    let cause =
-        format!("kubelets have refused {} ({}): {}", count(rejected.len(), "pod"), status.reason, status.message);
-    Some(Explanation { is_lasting: true, ..Explanation::new(cause) })
 }
 
 /// Whether a workload's roll-out has passed its deadline.
@@ -108,7 +98,18 @@ pub fn why_terminating(run: &ObservedRun, pod: &Pod) -> Option<Explanation> {
     let key = pod.meta.is_deleting().then(|| pod.key())?;
     let obstacle = run.finder().of_pod(&key, pod).filter(|it| *it != Obstacle::Ending)?;
     let cause = format!("{} stays Terminating: {}", path_name(&key), obstacle.brief());
-    Some(Explanation::new(cause).due_to(&obstacle, &key))
+    Some(unless_kubelet_runs(run, pod, Explanation::new(cause).due_to(&obstacle, &key)))
+}
+
+/// A Node of a dump that is not Ready stays down in the run. If it only lacks its network, the real
+/// kubelet still ends pods, and nobody should power the machine off.
+fn unless_kubelet_runs(run: &ObservedRun, pod: &Pod, why: Explanation) -> Explanation {
+    let Some(node) = pod.node.as_deref().map(Key::node) else { return why };
+    let lacks_network = |it: &Symptom| it.object.is(&node) && it.trouble == Trouble::Node(NodeError::Network);
+    if run.experiment.knowledge.symptoms.iter().any(lacks_network) {
+        return why.unsure("the real kubelet still reports, so it may end the pod");
+    }
+    why
 }
 
 /// `None` unless the pod has a volume that no usable node can reach, and no new one either.

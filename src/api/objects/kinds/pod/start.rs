@@ -2,13 +2,23 @@
 
 use serde_json::Value;
 
-use super::{Container, PodSpec, ResourceList};
+use super::{Container, PodSpec, ResourceList, Volume};
 use crate::quantity::Quantity;
 
 impl PodSpec {
     /// Whether the pod gets a volume with the token of its ServiceAccount.
     pub fn mounts_token(&self) -> bool {
         self.rest.get("automountServiceAccountToken").is_none_or(|wanted| *wanted != false)
+    }
+
+    /// The first `gitRepo` volume that a container mounts. Kubelets have had no driver for it since
+    /// Kubernetes 1.33.
+    pub fn git_repo_volume(&self) -> Option<&Volume> {
+        let is_mounted = |volume: &&Volume| {
+            let containers = self.init_containers.iter().chain(&self.containers);
+            containers.flat_map(|container| container.list("volumeMounts")).any(|mount| mount["name"] == *volume.name)
+        };
+        self.volumes.iter().filter(|volume| volume.rest.get("gitRepo").is_some_and(Value::is_object)).find(is_mounted)
     }
 
     /// The types of the conditions that must be true for the pod to be ready.

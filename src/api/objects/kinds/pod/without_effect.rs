@@ -15,8 +15,8 @@ impl WithoutEffect {
         );
         for (index, volume) in spec.volumes.iter().enumerate() {
             let at = format!("{at}.volumes[{index}]");
-            // Volumes with these sources are ready immediately.
-            let sources = ["emptyDir", "hostPath", "downwardAPI", "configMap", "secret", "projected"];
+            // Volumes with these sources are ready at once, but one with `gitRepo` never is.
+            let sources = ["emptyDir", "hostPath", "downwardAPI", "configMap", "secret", "projected", "gitRepo"];
             self.rest_except(&volume.rest, &at, &sources);
             if let Some(ephemeral) = &volume.ephemeral {
                 let claim = &ephemeral.volume_claim_template.spec;

@@ -177,6 +177,12 @@ pub enum Need {
     MinimumSize,
     /// `addNodes` or `replaceNodes`
     Step,
+    /// Like `Pods`, but the first one still runs, on a node that is being removed.
+    Move {
+        first: Key,
+        count: u32,
+        leaves: Name,
+    },
 }
 
 /// Why the cloud refuses an order.
@@ -267,7 +273,7 @@ pub enum Stay {
         setting: Name,
         lasts: Duration,
     },
-    /// A Pending pod is expected on the node.
+    /// A pod that is Pending, or whose node is being removed, is expected on the node.
     Nominated,
     NotInitialized,
     /// Other nodes are being removed first.

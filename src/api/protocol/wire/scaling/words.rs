@@ -73,7 +73,15 @@ impl Display for Need {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self {
             Need::Pods { first, count: 0 | 1 } => write!(f, "pod {} has no room", named(first)),
-            Need::Pods { first, count } => write!(f, "{count} pods have no room, such as {}", named(first)),
+            Need::Pods { first, count } => {
+                write!(f, "{count} pods have no room, such as {}", named(first))
+            }
+            Need::Move { first, count: 0 | 1, leaves: node } => {
+                write!(f, "pod {} must leave {node}", named(first))
+            }
+            Need::Move { first, count, leaves: node } => {
+                write!(f, "{count} pods need a node, such as {}, which must leave {node}", named(first))
+            }
             Need::Replaces { nodes, why } => {
                 let names: Vec<&str> = nodes.iter().map(|node| node.as_str()).collect();
                 let nodes = if names.len() > 3 { count(names.len(), "node") } else { listed(&names) };
@@ -163,7 +171,7 @@ impl Display for Stay {
                 write!(f, "the budget of its NodePool allows only {nodes} to go or be NotReady at a time")
             }
             Stay::Waits { setting, lasts } => write!(f, "{setting} ({}) has not passed", lasts.to_go()),
-            Stay::Nominated => f.write_str("a Pending pod is expected on it"),
+            Stay::Nominated => f.write_str("it is reserved for a pod that is Pending, or must leave its node"),
             Stay::NotInitialized => f.write_str("it is not initialized"),
             Stay::Queued => f.write_str("other nodes are removed first"),
             Stay::AwaitsReplacement { node } => write!(f, "its replacement {node} is not Ready yet"),

@@ -50,6 +50,11 @@ impl Log {
         log
     }
 
+    /// The store begins with other keys, up to this revision.
+    pub fn preload(&mut self, revision: Revision) {
+        self.newest = self.newest.max(revision);
+    }
+
     /// The newest revision. It may have changed other keys.
     pub fn newest(&self) -> Revision {
         self.newest

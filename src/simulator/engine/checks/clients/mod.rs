@@ -92,6 +92,11 @@ impl ClientChecks {
         self.unreported_writes = unreported_writes;
     }
 
+    /// The run begins with a store that has objects up to this revision.
+    pub fn preload(&mut self, revision: Revision) {
+        self.log.preload(revision);
+    }
+
     /// Checks a revision when the first member applies it.
     pub fn applied(&mut self, now: Time, applied: &Applied, violations: &mut Vec<Breach>) {
         let before = violations.len();

@@ -9,6 +9,7 @@ use clustersim_protocol::wire::{Address, NodeId};
 use super::{Cluster, samples};
 use crate::engine::checks::Breach;
 use crate::engine::checks::scaling::{ScaledCluster, ScalingChecks};
+use crate::engine::record::HeldRemoval;
 use crate::engine::record::recorder::Recorder;
 
 impl Cluster {
@@ -23,6 +24,23 @@ impl Cluster {
 
     pub(crate) fn keep_nodes(&mut self, keeps: bool, now: Time) {
         self.autoscaler.as_mut().expect("the autoscaler starts with the run").keep_nodes(keeps, now);
+    }
+
+    /// The drains of the autoscalers that wait for a pod.
+    pub fn held_removals(&self) -> Vec<HeldRemoval> {
+        let mut all = Vec::new();
+        for (node, why, hold) in self.autoscaler.iter().flat_map(|autoscaler| autoscaler.held_drains()) {
+            all.push(HeldRemoval {
+                node: node.clone(),
+                why,
+                pod: hold.pod.clone(),
+                workload: self.observer.workload_of_pod(&hold.pod).cloned(),
+                blocker: hold.blocker.clone(),
+                since: hold.since,
+                until: Some(hold.until).filter(|until| *until != Time::NEVER),
+            });
+        }
+        all
     }
 
     pub(super) fn autoscaler_deadline(&self) -> Time {

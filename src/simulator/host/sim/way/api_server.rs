@@ -1,13 +1,15 @@
 //! What the API server answers to `curl` and `wget` in a pod.
 
 use clustersim_containers::shell::network::{Reply, Request};
-use clustersim_objects::{Key, Kind};
+use clustersim_objects::Key;
+
+use crate::engine::plan::api_service;
 
 /// The paths of the ClusterRole `system:public-info-viewer`.
 const PUBLIC: [&str; 5] = ["/healthz", "/livez", "/readyz", "/version", "/version/"];
 
 pub(super) fn is_behind(service: &Key) -> bool {
-    *service == Key::new(Kind::Service, "default", "kubernetes")
+    *service == api_service()
 }
 
 /// `None` if the request may succeed.

@@ -382,7 +382,8 @@ impl Walk<'_> {
         let is_alias = |key: &Key| self.host.way.objects.service(key).is_some_and(|it| it.spec.kind == "ExternalName");
         let exists = |name: &str, resolver: &Resolver| match (Meaning::of(name), self.end(from, to)) {
             (Meaning::Service(service) | Meaning::Member { service, .. }, end) => {
-                let is_wanted = matches!(end, End::Service(wanted) if service == *wanted);
+                let is_wanted = matches!(end, End::Service(wanted) if service == *wanted)
+                    || (matches!(end, End::Outside) && api_server::is_behind(&service));
                 resolver.asks_cluster && (is_wanted || is_alias(&service))
             }
             (Meaning::Outside, End::Outside) => name.eq_ignore_ascii_case(to.host.trim_end_matches('.')),
