@@ -4,77 +4,39 @@ use std::path::{Path, PathBuf};
 
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_containers::build::glob::Pattern;
-use clustersim_manifest::go_template::{Data, Dialect, Template, Types};
+use clustersim_manifest::go_template::{Template, Types};
 use clustersim_objects::print::look::Look;
 use serde_json::{Value, json};
 
 use super::argo::{self, merge};
+use super::cluster_secrets;
 use super::delivery::Delivery;
+use super::glob;
 use super::source::GitSource;
-use super::unit::{Recipe, Unit};
+use super::sprig::{DIALECT, normalized};
+use super::unit::{Contents, Recipe, Unit};
 use crate::files::{Checkout, parse};
 
 const MOST_APPLICATIONS: usize = 10_000;
 
-static DIALECT: Dialect = Dialect {
-    name: "template",
-    functions: &[
-        "base",
-        "default",
-        "hasKey",
-        "lower",
-        "normalize",
-        "quote",
-        "replace",
-        "toJson",
-        "trimPrefix",
-        "trimSuffix",
-        "upper",
-    ],
-    call,
-    most_steps: 100_000,
-    most_mebibytes: 4,
-};
-
-fn call(name: &str, arguments: &[&Data]) -> Option<Result<Data, String>> {
-    use Data::Text;
-    Some(Ok(match (name, arguments) {
-        ("base", [Text(path)]) => path.rsplit('/').next()?.into(),
-        ("default", [default, given]) => Data::clone(if given.is_true() { given } else { default }),
-        ("hasKey", [Data::Map(fields), Text(key)]) => fields.contains_key(key).into(),
-        ("lower", [Text(text)]) => text.to_lowercase().into(),
-        ("normalize", [Text(text)]) => normalized(text).into(),
-        ("quote", [value]) => Text(value.to_string()).json().into(),
-        ("replace", [Text(old), Text(new), Text(text)]) => text.replace(old, new).into(),
-        ("toJson", [value]) => value.json().into(),
-        ("trimPrefix", [Text(prefix), Text(text)]) => text.strip_prefix(prefix).unwrap_or(text).into(),
-        ("trimSuffix", [Text(suffix), Text(text)]) => text.strip_suffix(suffix).unwrap_or(text).into(),
-        ("upper", [Text(text)]) => text.to_uppercase().into(),
-        _ => return None,
-    }))
-}
-
-fn normalized(name: &str) -> String {
-    let valid = name.to_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '.', "-");
-    valid.trim_matches(['-', '.']).to_owned()
-}
-
-pub fn unit(checkout: Checkout, set: &Value) -> Unit {
+/// `with_clusters` gives the files that may declare clusters.
+pub fn unit<'a>(checkout: Checkout<'a>, set: &'a Value, with_clusters: &'a dyn Fn() -> Contents) -> Unit {
     let spec = &set["spec"];
     let prunes = !["create-only", "create-update"].contains(&spec.text("syncPolicy.applicationsSync"));
     let delivery = Delivery { prunes: Some(prunes), cascades: true, ..Delivery::default() };
     let unit = Unit { delivery, ..Unit::default() };
-    let mut generation = Generation { checkout, spec, unit, paths: Vec::new() };
+    let mut generation = Generation { checkout, spec, with_clusters, unit, paths: Vec::new() };
     generation.unit.order.recipe = match generation.applications() {
         Ok(applications) => Recipe::Generated { applications, paths: generation.paths },
-        Err(why) => Recipe::Unavailable { why, spec: spec.clone(), paths: possible_paths(spec) },
+        Err(why) => Recipe::Unavailable { why, spec: spec.clone(), paths: possible_paths(checkout, spec) },
     };
     generation.unit.order.namespace = set.at("metadata.namespace").as_str().map(str::to_owned);
     generation.unit
 }
 
-fn possible_paths(spec: &Value) -> Vec<PathBuf> {
-    let mut paths = Vec::from_iter(argo::sources(spec.at("template.spec")).iter().flat_map(argo::possible_paths));
+fn possible_paths(checkout: Checkout, spec: &Value) -> Vec<PathBuf> {
+    let sources = argo::sources(spec.at("template.spec"));
+    let mut paths = Vec::from_iter(sources.iter().flat_map(|source| argo::possible_paths(checkout, source)));
     let mut generators = Vec::from_iter(spec.list("generators"));
     while let Some(generator) = generators.pop() {
         generators.extend(generator.list("matrix.generators").iter().chain(generator.list("merge.generators")));
@@ -90,6 +52,7 @@ fn possible_paths(spec: &Value) -> Vec<PathBuf> {
 struct Generation<'a> {
     checkout: Checkout<'a>,
     spec: &'a Value,
+    with_clusters: &'a dyn Fn() -> Contents,
     unit: Unit,
     paths: Vec<PathBuf>,
 }
@@ -117,10 +80,15 @@ impl Generation<'_> {
     fn parameters(&mut self, generator: &Value) -> Result<Vec<Value>, String> {
         let fields = generator.pairs("");
         match fields[..] {
-            [(_, settings)] if settings.has("template") || settings.has("elementsYaml") => {
-                Err("a generator with a template or elementsYaml is not followed".to_owned())
+            [(_, settings)] if settings.has("template") => {
+                Err("a generator with a template is not followed".to_owned())
             }
-            [("list", list)] => Ok(list.list("elements").to_vec()),
+            [("list", list)] => {
+                let more = parse(list.text("elementsYaml")).ok_or("its elementsYaml is no YAML")?;
+                Ok(list.list("elements").iter().chain(more.iter().flat_map(|it| it.list(""))).cloned().collect())
+            }
+            [("merge", settings)] => self.of_merge(settings),
+            [("clusters", settings)] if !settings.flag("flatList") => self.of_clusters(settings),
             [("git", git)] => self.of_git(git),
             [("matrix", matrix)] => self.of_matrix(matrix.list("generators")),
             _ => Err(format!(
@@ -145,6 +113,34 @@ impl Generation<'_> {
         Ok(all)
     }
 
+    /// Each further generator changes the parameters of the first that have the same `mergeKeys`.
+    fn of_merge(&mut self, settings: &Value) -> Result<Vec<Value>, String> {
+        let (first, others) = settings.list("generators").split_first().ok_or("a merge needs generators")?;
+        let identity = |parameters: &Value| {
+            let keys = settings.list("mergeKeys").iter();
+            Vec::from_iter(keys.map(|key| fill_plainly(&format!("{{{{{}}}}}", key.text("")), parameters)))
+        };
+        let mut all = self.parameters(first)?;
+        for generator in others {
+            for changes in self.parameters(generator)? {
+                for base in all.iter_mut().filter(|base| identity(base) == identity(&changes)) {
+                    merge(base, &changes);
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    fn of_clusters(&mut self, settings: &Value) -> Result<Vec<Value>, String> {
+        let files = (self.with_clusters)();
+        let manifests = files.iter().flat_map(|(_, file)| file.documents());
+        let clusters = cluster_secrets::selected(manifests, &settings["selector"])
+            .ok_or("its generator with clusters is not followed, since the repository does not show them")?;
+        self.unit.lists_clusters = true;
+        self.paths.extend(files.into_iter().map(|(path, _)| path));
+        clusters.into_iter().map(|cluster| self.with_values(cluster, settings)).collect()
+    }
+
     fn of_git(&mut self, git: &Value) -> Result<Vec<Value>, String> {
         GitSource::of_argo(git.text("repoURL"), git.plain("revision")).path(self.checkout, "", &mut self.unit)?;
         let mut all = Vec::new();
@@ -154,7 +150,7 @@ impl Generation<'_> {
                 all.push(self.with_path(json!({}), git, &folder, "")?);
             }
         }
-        for file in self.selected(git.list("files"), &argo::matches) {
+        for file in self.selected(git.list("files"), &glob::matches) {
             let folder = file.parent().unwrap_or(&file);
             let name = file.file_name().unwrap_or_default().to_string_lossy();
             if self.checkout.full(&file).is_file() {
@@ -194,7 +190,11 @@ impl Generation<'_> {
             added = json!({ prefix: added });
         }
         merge(&mut parameters, &added);
-        let values = self.fill(&git["values"], &parameters)?;
+        self.with_values(parameters, git)
+    }
+
+    fn with_values(&self, mut parameters: Value, generator: &Value) -> Result<Value, String> {
+        let values = self.fill(&generator["values"], &parameters)?;
         merge(&mut parameters, &json!({ "values": values }));
         Ok(parameters)
     }
@@ -215,6 +215,9 @@ impl Generation<'_> {
         if !text.contains("{{") {
             return Ok(text.to_owned());
         } else if self.spec.flag("goTemplate") {
+            if text.contains("$_") && text.contains("merge") {
+                return Err("a template that merges into a variable is not followed".to_owned());
+            }
             let is_strict = self.spec.list("goTemplateOptions").contains(&json!("missingkey=error"));
             return Template::parse(text, &DIALECT)?
                 .render(&parameters.into(), if is_strict { Types::StrictJson } else { Types::Json });

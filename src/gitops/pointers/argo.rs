@@ -2,16 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
-use clustersim_containers::build::glob::Pattern;
 use clustersim_objects::print::look::{Look, strings};
 use clustersim_scenario::custom_kinds::CustomKinds;
 use clustersim_whatif::change::input::Document;
 use serde_json::{Value, json};
 
-use super::argo_variables;
 use super::delivery::Delivery;
+use super::glob::matches;
 use super::source::GitSource;
-use super::unit::{Recipe, Reference, Unit};
+use super::unit::{Contents, Recipe, Reference, Unit};
+use super::{argo_variables, plugins};
 use crate::files::{Checkout, has_ending, is_data, joined};
 use crate::helm::{Chart, Options, Release, Values};
 use crate::kustomization::Kustomization;
@@ -22,20 +22,32 @@ pub struct Argo<'a> {
     pub checkout: Checkout<'a>,
     pub application: &'a Value,
     pub find: &'a dyn Fn(&Reference) -> Option<Document>,
+    /// Returns the files of the repository that may define plugins.
+    pub data: &'a dyn Fn() -> &'a Contents,
 }
 
 pub fn sources(spec: &Value) -> &[Value] {
     if spec.list("sources").is_empty() { std::slice::from_ref(&spec["source"]) } else { spec.list("sources") }
 }
 
-/// The paths in this repository that a source may read. Each ends before its first variable.
-pub fn possible_paths(source: &Value) -> Vec<PathBuf> {
-    let own = source["path"].as_str().map(str::to_owned);
-    let of_values = source.list("helm.valueFiles").iter().map(|file| match file.text("").split_once('/') {
-        Some((first, rest)) if first.is_empty() || first.starts_with('$') => rest.to_owned(),
-        _ => format!("{}/{}", source.text("path"), file.text("")),
-    });
-    own.into_iter().chain(of_values).filter_map(|path| fixed_part(&path)).collect()
+/// The paths in this repository that a source may read. A folder ends before its first variable.
+pub fn possible_paths(checkout: Checkout, source: &Value) -> Vec<PathBuf> {
+    let mut all = Vec::from_iter(source["path"].as_str().and_then(fixed_part));
+    for file in source.list("helm.valueFiles") {
+        let path = match file.text("").split_once('/') {
+            Some((first, rest)) if first.is_empty() || first.starts_with('$') => rest.to_owned(),
+            _ => format!("{}/{}", source.text("path"), file.text("")),
+        };
+        let Some(folder) = fixed_part(&path) else { continue };
+        // A file of values leads to no other file, so the end of its path must fit, too.
+        let end = path.rsplit_once("}}").map(|(_, end)| end).filter(|end| !end.contains('*') && !end.contains(".."));
+        let Some(end) = end else {
+            all.push(folder);
+            continue;
+        };
+        all.extend(checkout.below(&folder).into_iter().filter(|it| it.to_string_lossy().ends_with(end)).cloned());
+    }
+    all
 }
 
 pub fn fixed_part(path: &str) -> Option<PathBuf> {
@@ -87,7 +99,7 @@ impl Argo<'_> {
     }
 
     fn unavailable(&self, source: &Value, why: String) -> Recipe {
-        let mut paths = possible_paths(source);
+        let mut paths = possible_paths(self.checkout, source);
         match self.path_in(source, source.text("path"), &mut Unit::default()) {
             Ok(folder) => {
                 // A plugin mostly wraps Kustomize or Helm, and Jsonnet imports from anywhere.
@@ -111,6 +123,11 @@ impl Argo<'_> {
     }
 
     fn recipe(&self, source: &Value, unit: &mut Unit) -> Result<Recipe, String> {
+        if source.has("plugin")
+            && let Some(recipe) = self.of_plugin(source, unit)
+        {
+            return Ok(recipe);
+        }
         let alone = json!({ "spec": { "source": source } });
         let shipped = CustomKinds::default();
         let row = shipped.row("Application.argoproj.io").expect("the row is shipped");
@@ -145,6 +162,18 @@ impl Argo<'_> {
             SourceType::Helm => Ok(Recipe::Broken(format!("{} has no Chart.yaml", folder.display()))),
             SourceType::Directory => self.directory(&source["directory"], &self.checkout.real(&folder)),
         }
+    }
+
+    /// `None` unless the repository defines the plugin of a source, and it only runs Kustomize.
+    fn of_plugin(&self, source: &Value, unit: &mut Unit) -> Option<Recipe> {
+        let name = source.at("plugin.name").as_str().filter(|_| SourceType::stated(source).is_empty())?;
+        let loading = plugins::kustomize_of((self.data)(), name)?;
+        let folder = self.path_in(source, source.text("path"), unit).ok()?;
+        unit.assumptions.push(format!("the plugin {name} runs kustomize build, as this repository defines it"));
+        Some(match self.checkout.kustomization(&folder) {
+            Some(_) => Recipe::Kustomize(Kustomization::read(self.checkout, &folder), loading),
+            None => Recipe::Broken(format!("{} has no kustomization", folder.display())),
+        })
     }
 
     fn kustomize(&self, settings: &Value, folder: &Path) -> Recipe {
@@ -277,16 +306,6 @@ fn is_zero(value: &Value) -> bool {
     }
 }
 
-/// Matches a pattern with one `{a,b}`, in which `*` also stands for slashes.
-pub fn matches(pattern: &str, path: &str) -> bool {
-    let (before, rest) = pattern.split_once('{').unwrap_or((pattern, ""));
-    let (choices, after) = rest.split_once('}').unwrap_or((rest, ""));
-    let flat = |text: &str| text.replace('/', "\n");
-    choices
-        .split(',')
-        .any(|choice| Pattern::new(&flat(&format!("{before}{choice}{after}"))).is_ok_and(|it| it.matches(&flat(path))))
-}
-
 /// Unlike a merge patch, a null removes nothing.
 pub fn merge(target: &mut Value, patch: &Value) {
     if target.is_object() && patch.is_object() {
@@ -295,16 +314,5 @@ pub fn merge(target: &mut Value, patch: &Value) {
         }
     } else if !patch.is_null() {
         target.clone_from(patch);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn patterns_have_choices_and_cross_folders() {
-        assert!(matches("{*.yml,*.yaml}", "a/b.yaml") && matches("*.{yml,json}", "b.json"));
-        assert!(!matches("", "b.yaml") && !matches("a/*", "b/a/c.yaml"));
     }
 }

@@ -32,6 +32,7 @@ pub struct Builder<'a> {
     unchanged: RefCell<Vec<(Order, Rc<Rendering>)>>,
     api_versions: OnceCell<Vec<String>>,
     data: [OnceCell<Contents>; 2],
+    with_plugins: [OnceCell<Contents>; 2],
 }
 
 impl<'a> Builder<'a> {
@@ -42,6 +43,7 @@ impl<'a> Builder<'a> {
             unchanged: RefCell::default(),
             api_versions: OnceCell::new(),
             data: Default::default(),
+            with_plugins: Default::default(),
         }
     }
 
@@ -51,14 +53,19 @@ impl<'a> Builder<'a> {
 
     /// All files of the repository that may have manifests.
     pub fn data(&self, side: Side) -> &[(PathBuf, Rc<File>)] {
-        self.data[side as usize].get_or_init(|| {
-            let checkout = self.checkout(side);
-            let paths = checkout.below(Path::new("")).into_iter().filter(|path| is_data(path));
-            paths
-                .map(|path| (path.clone(), checkout.file(path)))
-                .filter(|(_, file)| file.has_name("apiVersion"))
-                .collect()
-        })
+        self.data[side as usize].get_or_init(|| self.files_with(side, "apiVersion"))
+    }
+
+    /// All files of the repository that may define plugins of Argo CD.
+    pub fn with_plugins(&self, side: Side) -> &Contents {
+        self.with_plugins[side as usize].get_or_init(|| self.files_with(side, "generate"))
+    }
+
+    /// All files of the repository that have this word.
+    pub fn files_with(&self, side: Side, name: &str) -> Contents {
+        let checkout = self.checkout(side);
+        let paths = checkout.below(Path::new("")).into_iter().filter(|path| is_data(path));
+        paths.map(|path| (path.clone(), checkout.file(path))).filter(|(_, file)| file.has_name(name)).collect()
     }
 
     /// Notes the chart repositories of a unit of the earlier commit, for `--allow-source known`.

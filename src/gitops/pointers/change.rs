@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use clustersim_base::SortedSet;
 use clustersim_base::words::some_of;
+use clustersim_base::{SortedMap, SortedSet};
 use clustersim_whatif::change::input::{Document, Input};
-use clustersim_whatif::change::sync::{Application, Objection};
+use clustersim_whatif::change::sync::{Application, Handling, Objection};
 
 use super::builder::Builder;
 use super::context::Context;
@@ -13,6 +13,7 @@ use super::delivery::{Departure, Tool};
 use super::roots::Trees;
 use super::substitution::Setting;
 use super::tree::ancestors;
+use super::undeployed::Deployment;
 use super::unit::{Recipe, Unit};
 use super::{PointerKind, clusters, dependencies, gaps, moves, pointer_kind, projects, refusals};
 use crate::copies::Side;
@@ -39,9 +40,15 @@ pub fn render(builder: &Builder, all: &[Trees], needs_all: bool) -> Result<Vec<R
     let mut parts = Vec::new();
     let mut others = Vec::new();
     let mut notes = Input::default();
+    let mut undeployed = Vec::new();
+    let deployment = Deployment::of(builder, all);
     for pair in all.iter().flat_map(pairs) {
         let unit = pair.latest();
-        if unit.parent.is_none() && unit.release().is_some() && !unit.is_followed.get() {
+        if deployment.lacks(pair) && pair.is_touched(builder) {
+            undeployed.push(unit.name.clone());
+            // Someone may apply it by hand, so its objects can still meet the needs of others.
+            others.extend(pair.new.filter(|unit| unit.release().is_none()).map(|unit| (pair, unit)));
+        } else if unit.parent.is_none() && unit.release().is_some() && !unit.is_followed.get() {
             let why = "no Flux or Argo CD resource gives this chart its values: name it as the path";
             notes.skipped.extend(pair.is_touched(builder).then(|| (unit.name.clone(), why.to_owned())));
         } else if pair.is_touched(builder) && !pair.is_below_failure() && !pair.is_idle_root(builder, all) {
@@ -88,6 +95,12 @@ pub fn render(builder: &Builder, all: &[Trees], needs_all: bool) -> Result<Vec<R
     notes.skipped.extend(all.iter().flat_map(dependencies::new_cycles));
     notes.skipped.extend(gaps::unused_values(builder, all));
     gaps::note_unread(builder, all, &mut notes);
+    if !undeployed.is_empty() {
+        let names = some_of(undeployed.into_iter());
+        notes
+            .assumptions
+            .push(format!("nothing deploys {names}, so its change is not judged (name it as the path to judge it)"));
+    }
     if !unrendered.is_empty() {
         notes
             .assumptions
@@ -186,15 +199,22 @@ impl<'t> Pair<'t> {
 
     fn render(self, builder: &Builder, notes: &mut Input) -> Result<Part<'t>, Failure> {
         let unit = self.latest();
-        let mut doubt = |why: String| notes.skipped.push((unit.name.clone(), why));
+        let skipped = &mut notes.skipped;
+        let mut doubt = |why: String| skipped.push((unit.name.clone(), why));
         let [mut old, mut new] = match Side::BOTH.map(|side| self.side(builder, side)) {
             [Ok(old), Ok(new)] => [old, new],
             [Err(Problem::Failed(failure @ Failure::Lacking(_))), _]
             | [_, Err(Problem::Failed(failure @ Failure::Lacking(_)))] => {
                 return Err(failure);
             }
-            [Ok(old), Err(Problem::Failed(failure))] if !old.documents.is_empty() || self.has_all_inputs() => {
+            [Ok(old), Err(Problem::Failed(failure))] if !old.documents.is_empty() && unit.parent.is_none() => {
                 return Err(failure);
+            }
+            [Ok(old), Err(problem @ Problem::Failed(_))] if !old.documents.is_empty() || self.has_all_inputs() => {
+                notes.objections.push(unit.refusal("render", problem.to_string()));
+                // The tool applies and prunes nothing.
+                let live = Input { documents: old.documents, ..Input::default() };
+                return Ok(Part { pair: self, is_changed: false, sides: [live.clone(), live] });
             }
             [_, Err(problem)] => {
                 doubt(problem.to_string());
@@ -319,10 +339,16 @@ impl<'t> Pair<'t> {
         });
         let stays = self.trees.sides[Side::New as usize].contains_key(self.latest().application());
         let departure = if stays { Departure::FromManifests } else { Departure::WithPointer };
-        for document in old.documents.iter_mut().chain(&mut new.documents) {
-            let mut handling = delivery.handling(&application, document, is_upgrade);
-            handling.is_kept = Some(delivery.keeps(document, departure));
-            document.handling = Some(handling);
+        let handling = |document: &Document, live: Option<&Document>| {
+            let own = delivery.handling(&application, document, live, is_upgrade);
+            Some(Handling { is_kept: Some(delivery.keeps(document, departure)), ..own })
+        };
+        let live: SortedMap<_, _> = old.documents.iter().map(|document| (document.id(), document)).collect();
+        for document in &mut new.documents {
+            document.handling = handling(document, live.get(&document.id()).copied());
+        }
+        for document in &mut old.documents {
+            document.handling = handling(document, None);
         }
     }
 

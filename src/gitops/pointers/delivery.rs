@@ -308,7 +308,14 @@ impl Delivery {
         }
     }
 
-    pub fn handling(&self, application: &Arc<Application>, document: &Document, is_upgrade: bool) -> Handling {
+    /// `live` is the version of the object that the tool finds in the cluster.
+    pub fn handling(
+        &self,
+        application: &Arc<Application>,
+        document: &Document,
+        live: Option<&Document>,
+        is_upgrade: bool,
+    ) -> Handling {
         let mut handling = Handling::new(application, document);
         match &self.tool {
             Tool::Other => {}
@@ -321,8 +328,10 @@ impl Delivery {
             Tool::Helm(helm) => handling.is_awaited |= handling.wave == Wave::MAIN && helm.action(is_upgrade).waits,
             Tool::ArgoCd(argo) => {
                 handling.is_pruned_last = argo.option(document, "PruneLast") == "true";
-                if is_forced_by_argo(document) {
-                    let replaces = argo.option(document, "Replace") == "true";
+                // `applyObject` in sync_context.go reads these options from the live object, too.
+                let versions = || [document].into_iter().chain(live);
+                if versions().any(is_forced_by_argo) {
+                    let replaces = versions().any(|version| argo.option(version, "Replace") == "true");
                     handling.replacement = if replaces { Replacement::Forced } else { Replacement::IfRefused };
                 }
             }

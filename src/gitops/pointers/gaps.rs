@@ -98,7 +98,8 @@ pub fn note_unread(builder: &Builder, all: &[Trees], notes: &mut Input) {
         } else if let Some(blind) = blind
             && (has_objects || is_setting)
         {
-            notes.skipped.push((name, format!("nothing is seen to read it, but {} can't be rendered", blind.name)));
+            let gap = if blind.lists_clusters { "may have further clusters" } else { "can't be rendered" };
+            notes.skipped.push((name, format!("nothing is seen to read it, but {} {gap}", blind.name)));
         } else if !is_prose(&name) && !new.files.ignore_files.contains(file) {
             others.push(name);
         }
@@ -113,15 +114,14 @@ pub fn note_unread(builder: &Builder, all: &[Trees], notes: &mut Input) {
     }
 }
 
-/// Whether a unit that can't be rendered may lead to files which it does not name.
-fn may_read_more(unit: &Unit) -> bool {
+/// Whether a unit that is not fully known may lead to files which it does not name.
+pub fn may_read_more(unit: &Unit) -> bool {
     match unit.order.recipe {
         Recipe::Unavailable { .. } => unit.has_artifact || unit.files.iter().any(|(_, file)| may_point(file)),
         Recipe::Helm { .. } => unit.is_followed.get() && unit.has_failed(),
+        Recipe::Generated { .. } => unit.lists_clusters,
         // The pointers in plain files are followed even if Kustomize fails.
-        Recipe::Given | Recipe::Files { .. } | Recipe::Kustomize(..) | Recipe::Generated { .. } | Recipe::Broken(_) => {
-            false
-        }
+        Recipe::Given | Recipe::Files { .. } | Recipe::Kustomize(..) | Recipe::Broken(_) => false,
     }
 }
 

@@ -8,7 +8,7 @@ use clustersim_whatif::change::input::Document;
 use regex_lite::Regex;
 use serde_json::{Value, json};
 
-use super::argo;
+use super::glob;
 
 /// An entry of such a list, as it is written.
 #[derive(Clone, PartialEq)]
@@ -71,8 +71,8 @@ impl IgnoreRule {
         let [group, kind, namespace, name] = document.id();
         match self {
             IgnoreRule::ArgoCd(rule) => {
-                argo::matches(rule.text("group"), group)
-                    && argo::matches(rule.text("kind"), kind)
+                glob::matches(rule.text("group"), group)
+                    && glob::matches(rule.text("kind"), kind)
                     && ["", namespace].contains(&rule.text("namespace"))
                     && ["", name].contains(&rule.text("name"))
             }

@@ -4,7 +4,7 @@
 //! finds those, and `tree` the units below each, which `flux`, `argo` and `application_set`
 //! describe. Only units that have further pointers are rendered for that. `change` then renders
 //! the units that the change touches, `context` adds their neighbours, and `clusters` separates
-//! those that can't be in one cluster.
+//! those that can't be in one cluster. `undeployed` finds the roots that nothing applies.
 //!
 //! `delivery` says how the tool applies the rendered objects. `refusals`, `projects`,
 //! `dependencies` and `moves` find the syncs that fail, never end, or delete too much.
@@ -14,21 +14,26 @@ mod argo;
 mod argo_variables;
 mod builder;
 mod change;
+mod cluster_secrets;
 mod clusters;
 mod context;
 mod delivery;
 mod dependencies;
 mod flux;
 mod gaps;
+mod glob;
 mod ignored_fields;
 mod moves;
+mod plugins;
 mod projects;
 mod refusals;
 mod roots;
 mod source;
 mod source_ignore;
+mod sprig;
 mod substitution;
 mod tree;
+mod undeployed;
 mod unit;
 
 use clustersim_scenario::custom_kinds::qualified_kind;

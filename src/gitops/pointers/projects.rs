@@ -4,7 +4,8 @@ use clustersim_objects::print::look::Look;
 use clustersim_whatif::change::input::Document;
 use serde_json::Value;
 
-use super::argo::{self, matches};
+use super::argo;
+use super::glob::{matches, matches_path};
 
 const LOCAL_NAME: &str = "in-cluster";
 const LOCAL_SERVER: &str = "https://kubernetes.default.svc";
@@ -16,9 +17,9 @@ pub struct Project<'a> {
 }
 
 /// Whether one pattern matches, and none with `!` does.
-fn is_permitted(patterns: &[String], value: &str) -> bool {
-    let is_denied = patterns.iter().filter_map(|pattern| pattern.strip_prefix('!')).any(|it| matches(it, value));
-    !is_denied && patterns.iter().any(|pattern| pattern.starts_with('!') || matches(pattern, value))
+fn is_permitted(patterns: &[String], is_match: impl Fn(&str) -> bool) -> bool {
+    let is_denied = patterns.iter().filter_map(|pattern| pattern.strip_prefix('!')).any(&is_match);
+    !is_denied && patterns.iter().any(|pattern| pattern.starts_with('!') || pattern == "*" || is_match(pattern))
 }
 
 /// `NormalizeGitURL`.
@@ -43,7 +44,7 @@ impl Project<'_> {
         let repositories =
             Vec::from_iter(self.project.list("spec.sourceRepos").iter().map(|it| normalized(it.text(""))));
         for url in argo::sources(self.application).iter().filter_map(|source| source["repoURL"].as_str()) {
-            if !is_permitted(&repositories, &normalized(url)) {
+            if !is_permitted(&repositories, |pattern| matches_path(pattern, &normalized(url))) {
                 all.push(self.forbids(&format!("the repository {}", crate::addresses::public(url))));
             }
         }
@@ -57,14 +58,15 @@ impl Project<'_> {
             if own[0] == LOCAL_NAME || own[1] == LOCAL_SERVER { [LOCAL_NAME, LOCAL_SERVER] } else { own };
         // Only Argo CD knows the server of another cluster's name, and the reverse.
         let may_be = |pattern: String, own: &str, local: &str| {
-            !pattern.is_empty() && if own.is_empty() { pattern != local } else { is_permitted(&[pattern], own) }
+            !pattern.is_empty()
+                && if own.is_empty() { pattern != local } else { is_permitted(&[pattern], |it| matches(it, own)) }
         };
         let is_for_cluster = |entry: &&Value| {
             may_be(entry.plain("name"), name, LOCAL_NAME) || may_be(entry.plain("server"), server, LOCAL_SERVER)
         };
         let entries = self.project.list("spec.destinations").iter().filter(is_for_cluster);
         let patterns = Vec::from_iter(entries.map(|entry| entry.plain("namespace")));
-        (!is_permitted(&patterns, namespace))
+        (!is_permitted(&patterns, |pattern| matches(pattern, namespace)))
             .then(|| self.forbids(&format!("the namespace \"{namespace}\" in its cluster")))
     }
 
@@ -113,7 +115,7 @@ mod tests {
     fn a_denial_wins_over_any_permission() {
         for (patterns, expected) in [("sh*", true), ("web", false), ("!web", true), ("* !shop", false)] {
             assert_eq!(
-                is_permitted(&Vec::from_iter(patterns.split(' ').map(str::to_owned)), "shop"),
+                is_permitted(&Vec::from_iter(patterns.split(' ').map(str::to_owned)), |it| matches(it, "shop")),
                 expected,
                 "{patterns}"
             );

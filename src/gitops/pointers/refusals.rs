@@ -1,10 +1,11 @@
 //! The syncs that Flux or Argo CD refuse, although kubectl would apply their manifests.
 
 use clustersim_base::{SortedMap, SortedSet};
+use clustersim_manifest::{Concern, Warning};
 use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
 use clustersim_scenario::custom_kinds::{self, qualified_kind};
-use clustersim_whatif::change::input::{Document, Input};
+use clustersim_whatif::change::input::{Document, Input, warning_without_value};
 use clustersim_whatif::change::inputs::is_same;
 use clustersim_whatif::change::sync::{ARGO_HOOK, Objection};
 
@@ -118,6 +119,9 @@ pub fn check(unit: &Unit, input: &mut Input) {
         let cause = "it applies a kustomization file as a manifest, because it reads a plain directory";
         input.objections.push(Objection { file: file.file, ..unit.refusal("directory", cause) });
     }
+    if matches!(unit.delivery.tool, Tool::Flux(_) | Tool::Helm(_)) {
+        input.objections.extend(repeated_keys(unit, &input.warnings));
+    }
     let mut seen = SortedSet::new();
     for document in &input.documents {
         let title = document.title();
@@ -159,6 +163,17 @@ pub fn check(unit: &Unit, input: &mut Input) {
             .objections
             .extend(found.into_iter().map(|objection| Objection { file: document.file.clone(), ..objection }));
     }
+}
+
+/// Flux passes all manifests through Kustomize, also those of a chart.
+fn repeated_keys(unit: &Unit, warnings: &[Warning]) -> Vec<Objection> {
+    let mut all = Vec::new();
+    for warning in warnings.iter().filter(|warning| warning.concern == Concern::RepeatedKey) {
+        let path = warning_without_value(warning.clone()).path;
+        let cause = format!("a manifest has the key {path} twice, which Kustomize refuses");
+        all.push(Objection { file: warning.file.clone(), ..unit.refusal("render", cause) });
+    }
+    all
 }
 
 /// Why Argo CD's call of kubectl fails or does not happen.

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use clustersim_base::{Order as _, SortedSet};
 use clustersim_objects::print::look::Look;
 use clustersim_whatif::change::input::Input;
+use serde_json::Value;
 
 use super::builder::Builder;
 use super::tree::{Tree, ancestors, grow};
@@ -182,7 +183,8 @@ fn written_targets(builder: &Builder) -> SortedSet<PathBuf> {
     for (path, file) in builder.data(Side::New).iter().filter(|(_, file)| may_point(file)) {
         for spec in file.documents().iter().map(|it| &it["spec"]) {
             let folders = spec.list("generators").iter().flat_map(|it| it.list("git.directories"));
-            let targets = argo::sources(spec).iter().chain([spec]).chain(folders).flat_map(argo::possible_paths);
+            let sources = argo::sources(spec).iter().chain([spec]).chain(folders);
+            let targets = sources.flat_map(|source| argo::possible_paths(builder.checkout(Side::New), source));
             all.extend(targets.filter(|target| !path.starts_with(target)));
         }
     }
@@ -197,10 +199,7 @@ fn marks(checkout: Checkout, folder: &Path, taken: &Reach) -> Vec<PathBuf> {
     }
     let has_manifests = |path: &Path| {
         let file = checkout.file(path);
-        let has_objects = || {
-            file.parsed()
-                .is_none_or(|all| all.iter().any(|it| it.has("kind") && (it.has("metadata") || it.has("items"))))
-        };
+        let has_objects = || file.parsed().is_none_or(|all| all.iter().any(is_for_cluster));
         file.text.starts_with(GIT_CRYPT) || (file.has_name("apiVersion") && file.has_name("metadata") && has_objects())
     };
     checkout
@@ -208,6 +207,15 @@ fn marks(checkout: Checkout, folder: &Path, taken: &Reach) -> Vec<PathBuf> {
         .into_iter()
         .filter(|it| is_data(it) && !is_hidden(it) && !taken.has(it) && has_manifests(it))
         .collect()
+}
+
+/// Whether a document is an object for an API server, and not the configuration of a tool.
+fn is_for_cluster(document: &Value) -> bool {
+    const OF_TOOLS: [&str; 6] = ["backstage.io", "eksctl.io", "k3d.io", "kind.x-k8s.io", "kubeadm.k8s.io", "skaffold"];
+    let group = document.text("apiVersion").split('/').next().unwrap_or_default();
+    document.has("kind")
+        && (document.has("metadata") || document.has("items"))
+        && !OF_TOOLS.iter().any(|tool| group.ends_with(tool))
 }
 
 fn root(builder: &Builder, side: Side, folder: &Path, taken: &Reach) -> Unit {

@@ -15,7 +15,7 @@ use super::builder::Builder;
 use super::delivery::Tool;
 use super::flux::Flux;
 use super::unit::{Recipe, Reference, Unit};
-use super::{PointerKind, application_set, may_point, pointer_kind};
+use super::{PointerKind, application_set, cluster_secrets, may_point, pointer_kind};
 use crate::copies::Side;
 use crate::render::Problem;
 use crate::{Failure, wrong};
@@ -136,8 +136,14 @@ impl Growth<'_> {
         let object = &pointer.document.node.to_json();
         let flux = Flux { checkout, pointer: object, find };
         match pointer.kind {
-            PointerKind::Application => Argo { checkout, application: object, find }.units(),
-            PointerKind::ApplicationSet => vec![application_set::unit(checkout, object)],
+            PointerKind::Application => {
+                let data = &|| self.builder.with_plugins(self.side);
+                Argo { checkout, application: object, find, data }.units()
+            }
+            PointerKind::ApplicationSet => {
+                let with_clusters = || self.builder.files_with(self.side, cluster_secrets::LABEL);
+                vec![application_set::unit(checkout, object, &with_clusters)]
+            }
             PointerKind::Kustomization => vec![flux.kustomization()],
             PointerKind::HelmRelease => vec![flux.helm_release()],
             PointerKind::Source => Vec::new(),
@@ -169,6 +175,9 @@ impl Growth<'_> {
             }
             unit.pointer = Some(pointer.document.clone());
             unit.assumptions.extend(unknown_settings(self.builder, &pointer.document));
+            if self.units[&pointer.parent].lists_clusters {
+                unit.assumptions.push("Argo CD knows only the clusters whose Secrets this repository has".to_owned());
+            }
             self.note_upgrade(&mut unit);
             // Flux and Argo CD often deploy the pointer that deploys them.
             let is_known = |other: &Unit| other.order == unit.order && other.destination == unit.destination;

@@ -146,6 +146,8 @@ pub struct Unit {
     pub is_followed: Cell<bool>,
     /// Whether its source is an artifact that may have been made from any files of the repository.
     pub has_artifact: bool,
+    /// Whether it generates Applications for the declared clusters. Argo CD may know further ones.
+    pub lists_clusters: bool,
     /// If it has entries, only the pointers of these units are followed.
     pub follows_only: SortedSet<String>,
     pub assumptions: Vec<String>,

@@ -47,7 +47,7 @@ fn a_kustomization_of_flux_is_followed_with_its_variables_and_neighbours() {
             "waits for the Kustomization flux-system/settings",
         ),
         ([PROD, "postBuild", "postbuild"], 1, "spec.replicas"),
-        ([PROD, "apps/web", "apps/wbe"], 2, "no folder apps/wbe"),
+        ([PROD, "apps/web", "apps/wbe"], 1, "no folder apps/wbe"),
         (["clusters/prod/sync.yaml", "branch: main", "branch: next"], 4, "its repository or branch has changed"),
     ] {
         repository.try_edit(edit, &[], status, &[words]);
@@ -100,6 +100,42 @@ fn application_sets_of_folders_and_lists_are_followed() {
     repository.edit(TEAMS, "generators:", "generators:\n    - clusters: {}");
     repository.commit();
     repository.try_edit([site, "site:1", "site:2"], &[], 4, &["its generator with clusters is not followed"]);
+}
+
+#[test]
+fn a_skipped_application_set_is_touched_only_by_the_files_of_values_that_it_may_read() {
+    let repository = fleet(&[]);
+    let set = "{ apiVersion: argoproj.io/v1alpha1, kind: ApplicationSet, metadata: { name: agents, namespace: argocd },
+        spec: { generators: [{ clusters: {} }], template: { metadata: { name: 'agent-{{name}}' }, spec: { sources: [
+        { repoURL: 'https://charts.example', chart: agent, helm: { valueFiles: ['$own/teams/{{name}}/agent.txt'] } },
+        { repoURL: 'https://git.example/team/fleet.git', ref: own } ] } } } }";
+    repository.write("argo/agents.yaml", set);
+    repository.write("teams/blog/agent.txt", "level: 1");
+    repository.commit();
+    repository.try_edit(["teams/blog/site.yaml", "site:1", "site:2"], &[], 0, &["blog/site: 2 pods replaced"]);
+    repository.try_edit(["teams/blog/agent.txt", "1", "2"], &[], 4, &["ApplicationSet/argocd/agents was skipped"]);
+}
+
+#[test]
+fn an_application_set_has_an_application_for_each_declared_cluster() {
+    let repository = fleet(&[]);
+    let cluster = |name: &str, stage: &str| {
+        let labels = format!("{{ argocd.argoproj.io/secret-type: cluster, stage: {stage} }}");
+        format!(
+            "---\napiVersion: v1\nkind: Secret\nmetadata: {{ name: {name}, namespace: argocd, labels: {labels} }}\n\
+             stringData: {{ name: {name}, server: 'https://{name}.example' }}\n"
+        )
+    };
+    repository.write("argo/clusters.yaml", &(cluster("blog", "prod") + &cluster("wiki", "test")));
+    let of_folders = r#"git: { repoURL: "https://git.example/team/fleet.git", directories: [{ path: teams/* }] }"#;
+    repository.edit(TEAMS, of_folders, "clusters: { selector: { matchLabels: { stage: prod } } }");
+    repository.edit(TEAMS, "{{path.basename}}", "{{name}}");
+    repository.edit(TEAMS, "{{path}}", "teams/{{name}}");
+    repository.commit();
+
+    let site = "teams/blog/site.yaml";
+    repository.try_edit([site, "site:1", "site:2"], &[], 0, &["blog/site: 2 pods replaced", "knows only the clusters"]);
+    repository.try_edit(["argo/clusters.yaml", "stage: test", "stage: prod"], &[], 1, &["teams/wiki"]);
 }
 
 #[test]
@@ -298,7 +334,9 @@ fn a_change_makes_no_renderer_contact_a_new_address() {
         ("charts/api/values.schema.json", "{ \"$ref\": \"URL/a.json\" }", 0),
     ] {
         repository.write(file, &text.replace("URL", &address));
-        for (path, status) in [(".", 4), (file.rsplit_once('/').unwrap().0, status)] {
+        // No application deploys the chart.
+        let of_all = if file == kustomization { 4 } else { 0 };
+        for (path, status) in [(".", of_all), (file.rsplit_once('/').unwrap().0, status)] {
             repository.expect(&["--since=HEAD", path, "--allow-source=known"], status, &[]);
         }
         assert_eq!(asked.try_iter().count(), 0, "{text}");
@@ -334,4 +372,25 @@ fn misspelled_fields_and_circles_of_pointers_are_doubts_with_evidence() {
 
     repository.try_edit([PROD, "prune", "timout: 1m\n  prune"], &[], 4, &["spec.timout (did you mean timeout?)"]);
     repository.try_edit([PROD, "name: settings", "name: web"], &[], 4, &["leads back to it"]);
+}
+
+#[test]
+fn only_a_new_gap_in_the_settings_of_a_pod_stops_a_change() {
+    const APP: &str = "teams/blog/app.yaml";
+    let repository = fleet(&[]);
+    let manifests = "{ apiVersion: v1, kind: ConfigMap, metadata: { name: files }, data: { a.conf: one, b.conf: two } }
+---
+{ apiVersion: v1, kind: Service, metadata: { name: database }, spec: { type: ExternalName, externalName: db.example } }
+---
+{ apiVersion: apps/v1, kind: Deployment, metadata: { name: app }, spec: { selector: { matchLabels: { app: app } },
+  template: { metadata: { labels: { app: app } }, spec: { volumes: [{ name: files, configMap: { name: files } }],
+    containers: [{ name: app, image: 'app:1', env: [{ name: DB_HOST, value: elsewhere }], volumeMounts: [
+      { name: files, mountPath: /a, subPath: a.conf }, { name: files, mountPath: /c, subPath: c.conf } ] }] } } } }
+";
+    repository.write(APP, manifests);
+    repository.commit();
+    repository.try_edit([APP, "b.conf: two", "b.conf: three"], &[], 0, &["ConfigMap blog/files changed"]);
+    repository.try_edit([APP, "a.conf: one, ", ""], &[], 4, &["the key a.conf", "a folder in its place"]);
+    repository.try_edit([APP, "elsewhere", "database"], &[], 0, &["blog/app: 1 pod replaced"]);
+    repository.try_edit([APP, "elsewhere", "ddatabase"], &[], 4, &["nearly the name of one"]);
 }

@@ -75,7 +75,7 @@ impl Repository {
         if real.is_some() {
             self.expect(&arguments, 0, &["nothing changes"])
         } else {
-            self.expect(&arguments, 2, &[])
+            self.expect(&arguments, 1, &["sync.render"])
         };
         real.is_some()
     }
@@ -234,5 +234,54 @@ fn an_application_gives_the_manifests_of_helm_template() {
         };
         let real = repository.real("helm", "blog", &Vec::from_iter(call.split(' ')));
         repository.assert_renders(seed, "cluster/blog.yaml", "blog/blog.yaml", real)
+    });
+}
+
+/// Helm and an ApplicationSet fill the same template with the same values. Each result becomes a
+/// value in a ConfigMap.
+#[test]
+#[ignore = "renderers: needs SIM_RENDERERS"]
+fn the_functions_of_an_application_set_give_the_results_of_sprig() {
+    let text = fs::read_to_string("tests/whatif/syncs/sprig.txt").unwrap();
+    let expressions = Vec::from_iter(text.lines().filter(|line| !line.starts_with('#')));
+    let values = json!({ "path": "apps/prod/shop_front-v2.1", "name": " Web  Shop ", "empty": "", "count": 3, "on": true,
+        "off": false, "zones": ["b", "a", "", "b"], "labels": { "team": "shop", "tier": "" },
+        "app": { "sync": { "wave": "2", "prune": false } } });
+    for_each(&Vec::from_iter(expressions.chunks(8)), |expressions| {
+        let repository = fleet(&["helm", "kustomize"]);
+        let mut data = String::new();
+        let mut annotations = json!({});
+        for (number, expression) in expressions.iter().enumerate() {
+            let action = format!("{{{{ {expression} | toJson | b64enc }}}}");
+            data += &format!("  e{number}: \"{action}\"\n");
+            annotations[format!("e{number}")] = action.into();
+        }
+        repository.write("judge/Chart.yaml", "{ apiVersion: v2, name: judge, version: 1.0.0 }");
+        repository.write("judge/values.yaml", &values.to_string());
+        let manifest = format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n name: results\n annotations:\n{data}");
+        repository.write("judge/templates/results.yaml", &format!("{{{{ with .Values }}}}\n{manifest}{{{{ end }}}}"));
+        let real = repository.real("helm", "judge", &["template", "."]).unwrap_or_else(|| panic!("{expressions:?}"));
+        fs::remove_dir_all(repository.file("judge")).unwrap();
+
+        let mut set = json!({ "apiVersion": "argoproj.io/v1alpha1", "kind": "ApplicationSet",
+            "metadata": { "name": "results", "namespace": "argocd" },
+            "spec": { "goTemplate": true, "generators": [{ "list": { "elements": [values] } }], "template": {
+                "metadata": { "name": "results" },
+                "spec": { "project": "default", "destination": { "name": "in-cluster", "namespace": "blog" },
+                    "source": { "repoURL": "https://git.example/team/fleet", "path": "results" } } } } });
+        repository.write("cluster/set.yaml", &set.to_string());
+        repository.write("results/kustomization.yaml", "resources: [results.yaml]");
+        repository.write("results/results.yaml", &real);
+        repository.commit();
+        set["spec"]["template"]["spec"]["source"]["kustomize"] = json!({ "commonAnnotations": annotations });
+        repository.write("cluster/set.yaml", &set.to_string());
+        repository.write("results/results.yaml", "{ apiVersion: v1, kind: ConfigMap, metadata: { name: results } }");
+        // The name matches no finding, and shows the expressions in a failure.
+        let name = expressions[0].replace(|letter: char| !letter.is_alphanumeric(), "-");
+        repository.expect(
+            &["--since=HEAD", "cluster", &format!("--accept=skipped:From/{name}")],
+            0,
+            &["nothing changes"],
+        );
     });
 }

@@ -31,8 +31,51 @@ parts:
       spec: { scaleTargetRef: { name: blog, kind: Deployment }, minReplicaCount: 2, triggers: [{ type: cron, metadata: {} }] } }
   - &database { apiVersion: postgresql.cnpg.io/v1, kind: Cluster, metadata: { name: db },
       spec: { instances: 2, storage: { size: 1Gi }, bootstrap: { initdb: { secret: { name: login } } } } }
+  - &broken { apiVersion: apps/v1, kind: Deployment, metadata: { name: spare, namespace: shop }, spec: { replicas: many } }
+  - &plugin [argo/values.yaml, "configs: { cmp: { plugins: { build: { generate: { command: [sh, -c], args: [kustomize build] } } } } }"]
+  - &set { apiVersion: argoproj.io/v1alpha1, kind: ApplicationSet, metadata: { name: sites, namespace: argocd },
+      spec: { goTemplate: true, generators: [{ list: { elements: [{ folder: sites/shop-front }] } }],
+        template: { metadata: { name: "{{ .folder | base | trunc 4 }}" }, spec: { project: default,
+          source: { repoURL: "https://git.example/team/fleet", path: "{{ .folder }}" },
+          destination: { name: in-cluster, namespace: '{{ splitList "/" .folder | first }}' } } } } }
 
 rendering:
+  Kustomize refuses a repeated key in a plain folder:
+    change: [[web/web.yaml, "replicas:", "replicas: 1\n  replicas:"]]
+    expect: [1, sync.render, has the key spec.replicas twice]
+  and in a chart of Flux:
+    change: [[api/templates/api.yaml, "replicas:", "replicas: 1\n  replicas:"]]
+    expect: [1, sync.render]
+  but Argo CD takes its last value:
+    change: [[blog/blog.yaml, "replicas:", "replicas: 1\n  replicas:"]]
+    expect: [0, nothing changes]
+  a chart that no longer renders is blocked:
+    change: [[api/templates/api.yaml, "{{ .Values.a.b }}"]]
+    expect: [1, sync.render, nil pointer]
+  an overlay that nothing deploys is not judged:
+    before: [[old/kustomization.yaml, "resources: [spare.yaml]"], [old/spare.yaml, *login]]
+    change: [[old/spare.yaml, *broken]]
+    expect: [0, nothing deploys old]
+  a generator that is not followed may deploy that overlay:
+    before: [[cluster/set.yaml, *set], [cluster/set.yaml, "list:", "clusters:"], [cluster/set.yaml, "{{ .folder }}", "old/{{ .name }}"]]
+    change: [[old/prod/spare.yaml, *broken]]
+    expect: [1, spec.replicas]
+  the file of another tool is no manifest:
+    change: [[catalog-info.yaml, { apiVersion: backstage.io/v1alpha1, kind: Component, metadata: { name: web }, spec: { type: service } }]]
+    expect: [0, nothing changes]
+  an ApplicationSet has the functions of Sprig:
+    before: [[cluster/set.yaml, *set], [sites/shop-front/login.yaml, *login]]
+    change: [[sites/shop-front/claim.yaml, *claim]]
+    expect: [0, Application/argocd/shop, sites/data]
+  a plugin that only runs Kustomize is followed:
+    before: [*plugin, [blog/kustomization.yaml, "resources: [blog.yaml]"], [cluster/blog.yaml, "    plugin: { name: build }"]]
+    change: [[blog/blog.yaml, "replicas: 2", "replicas: 3"]]
+    expect: [0, 1 pod added, the plugin build runs kustomize build]
+  any other plugin is not:
+    before: [*plugin, [argo/values.yaml, kustomize build, kustomize build | envsubst], [blog/kustomization.yaml, "resources: [blog.yaml]"],
+      [cluster/blog.yaml, "    plugin: { name: build }"]]
+    change: [[blog/blog.yaml, "replicas: 2", "replicas: 3"]]
+    expect: [4, plugin.name]
   an image of Flux replaces the entry of the kustomization:
     before: [*kustomized, [web/kustomization.yaml, "images: [{ name: web, newName: r.example/web }]"],
       [cluster/web.yaml, "  images: [{ name: web, newTag: v2 }]"]]
@@ -68,7 +111,7 @@ rendering:
   a kustomization can't load an ignored file:
     before: [*kustomized]
     change: [[web/.sourceignore, web.yaml]]
-    expect: [2, kustomize fails]
+    expect: [1, sync.render, kustomize fails]
   settings for a directory turn Kustomize off:
     before: [[blog/kustomization.yaml, "{ apiVersion: kustomize.config.k8s.io/v1beta1, kind: Kustomization, resources: [blog.yaml] }"]]
     change: [[cluster/blog.yaml, "    directory: { recurse: true }"]]
@@ -180,6 +223,10 @@ applying:
     change: [[blog/blog.yaml, *none, "annotations: { argocd.argoproj.io/sync-options: 'Force=true,Replace=true' }"]]
     expect: [1, Argo CD deletes]
     twin: [[blog/blog.yaml, ",Replace=true", ""]]
+  and once more in the sync that removes them:
+    before: [[blog/blog.yaml, *none, "annotations: { argocd.argoproj.io/sync-options: 'Force=true,Replace=true' }"]]
+    change: [[blog/blog.yaml, "argocd.argoproj.io/sync-options: 'Force=true,Replace=true'", ""]]
+    expect: [1, Argo CD deletes]
   ignored differences need their option:
     before: [[cluster/blog.yaml, "  ignoreDifferences: [{ group: apps, kind: Deployment, jsonPointers: [/spec/replicas] }]"]]
     change: [[blog/blog.yaml, "replicas: 2", "replicas: 0"]]
@@ -245,6 +292,11 @@ applying:
     change: [[blog/class.yaml, { apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: { name: high }, value: 1 }]]
     expect: [1, does not permit the kind PriorityClass]
     twin: [[cluster/project.yaml, sourceRepos, "clusterResourceWhitelist: [{ group: '*', kind: '*' }], sourceRepos"]]
+  a star in sourceRepos ends at a slash:
+    before: [[cluster/project.yaml, *project]]
+    change: [[cluster/project.yaml, "team/*", "*"]]
+    expect: [1, does not permit the repository]
+    twin: [[cluster/project.yaml, "example/*", "example/**"]]
   a project loses a namespace:
     before: [[cluster/project.yaml, *project]]
     change: [[cluster/project.yaml, blog, news]]
@@ -378,6 +430,11 @@ kinds:
     change: [[blog/mail.yaml, *external], [blog/mail.yaml, vault, valut]]
     expect: [4, ClusterSecretStore valut]
     twin: [[blog/mail.yaml, valut, vault]]
+  two ExternalSecrets want one Secret:
+    before: [[blog/store.yaml, *store], [blog/mail.yaml, *external]]
+    change: [[blog/post.yaml, *external], [blog/post.yaml, 'name: "mail"', "name: post"], [blog/post.yaml, "data: [", "target: { name: mail }, data: ["]]
+    expect: [4, controller-rule.owner]
+    twin: [[blog/post.yaml, "name: mail", "name: post"]]
   an ACME issuer gives no authority:
     before: [[blog/issuer.yaml, { apiVersion: cert-manager.io/v1, kind: Issuer, metadata: { name: main }, spec: { acme: {} } }],
       [blog/login.yaml, { apiVersion: cert-manager.io/v1, kind: Certificate, metadata: { name: login },

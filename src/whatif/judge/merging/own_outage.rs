@@ -35,7 +35,10 @@ fn rolled<'r>(run: &'r ObservedRun, finding: &'r Finding) -> Option<Vec<&'r Key>
     all.retain(|key| !key.kind().is_finite() && run.touched.get(*key).is_some_and(|touched| !touched.ended.is_empty()));
     let only_rolls = |key: &&Key| {
         let touched = &run.touched[*key];
-        let is_updated = run.old(key).zip(run.get(key)).is_some_and(|(old, new)| !state::same_template(old, new));
+        let is_updated = run
+            .old(key)
+            .zip(run.get(key))
+            .is_some_and(|(old, new)| old.meta().uid == new.meta().uid && !state::same_template(old, new));
         is_updated && key.kind().has_rollouts() && !touched.is_evicted && touched.preempted_for.is_none()
     };
     (!all.is_empty() && run.lost_nodes.is_empty() && all.iter().all(only_rolls)).then_some(all)

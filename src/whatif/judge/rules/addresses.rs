@@ -3,6 +3,7 @@
 use clustersim_base::SortedSet;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::graph::hosts::{Host, Sign, hosts};
+use clustersim_scenario::graph::is_typo;
 
 use super::Edit;
 
@@ -55,11 +56,18 @@ pub fn names_service(edit: &Edit, namespace: &str, name: &str, value: &str, serv
 }
 
 /// Why a new address of a changed setting leads nowhere. Without a dump, it counts only if it
-/// replaces one that resolved.
+/// replaces one that resolved, or looks like a misspelt Service.
 pub fn lost_service(edit: &Edit, namespace: &str, name: &str, values: [Option<&str>; 2]) -> Option<&'static str> {
     let [old, new] = values.map(|value| addresses(edit, namespace, name, value.unwrap_or_default()));
     let replaces = old.difference(&new).any(|it| it.resolves(&|key| edit.old(key)));
     let knows_all = edit.experiment.plan.imported.is_some() && !edit.experiment.lacks("Service");
+    let is_misspelt = |address: &Address| {
+        let mut beside = edit.all(Kind::Service).filter(|(key, _)| key.namespace() == address.service.namespace());
+        edit.get(&address.service).is_none() && beside.any(|(key, _)| is_typo(address.service.name(), key.name()))
+    };
+    if !replaces && new.difference(&old).any(is_misspelt) {
+        return Some("it names no Service that the cluster has, but nearly the name of one");
+    }
     let mut added = new.difference(&old).filter(|it| replaces || (it.is_certain && knows_all));
     Some(match edit.get(&added.find(|it| !it.resolves(&|key| edit.get(key)))?.service) {
         Some(_) => "it names a port or a pod that its Service does not have",

@@ -6,6 +6,7 @@ use clustersim_objects::{Key, Object, Stored};
 use clustersim_scenario::custom_kinds::{CustomReference, Row};
 use serde_json::Value;
 
+use super::custom::key_of;
 use super::removals::may_be_pruned;
 use super::{Class, Edit, Explanation, Finding, Risk};
 
@@ -39,6 +40,7 @@ pub fn broken_rules(edit: &Edit) -> Vec<Finding> {
         found.extend(new_doubts(edit, new));
         found.extend(sealed_elsewhere(new, &before));
         found.extend(second_root(edit, new, &after));
+        found.extend(second_owner(edit, new, &after));
     }
     let used: SortedSet<CustomReference> =
         before.iter().flat_map(|it| it.row.refers(&it.object).unwrap_or_default()).collect();
@@ -72,6 +74,28 @@ fn second_root(edit: &Edit, new: &Described, all: &[Described]) -> Option<Findin
     let other = all.iter().find(|other| other.key != new.key && host(&other.object) == own)?;
     let summary = format!("{} has the fqdn of {}", new.key, other.key);
     Some(Finding::contradiction(Class::Unknown, Risk::ControllerRule, new.key, summary, "Contour then serves neither"))
+}
+
+/// A Secret that another custom object makes, too. An operator of pods takes a Secret that exists,
+/// so it is no rival.
+fn second_owner(edit: &Edit, new: &Described, all: &[Described]) -> Option<Finding> {
+    let secrets = |row: &Row, object: &Value| {
+        let created = if row.runs_pods(object) { Vec::new() } else { row.creates(object).unwrap_or_default() };
+        Vec::from_iter(created.iter().filter(|named| named.kind.name() == "Secret").map(key_of))
+    };
+    let old = edit.old(new.key).map(|old| secrets(new.row, &old.to_json())).unwrap_or_default();
+    for secret in secrets(new.row, &new.object).iter().filter(|secret| !old.contains(secret)) {
+        let mut others =
+            all.iter().filter(|other| other.key != new.key && other.key.namespace() == new.key.namespace());
+        if let Some(other) = others.find(|other| secrets(other.row, &other.object).contains(secret)) {
+            let summary = format!("{} makes {secret}, which {} makes too", new.key, other.key);
+            let why = Explanation::new("a controller refuses a Secret that has another owner, or both overwrite it")
+                .instead("give each its own Secret");
+            let finding = Finding::contradiction(Class::Unknown, Risk::ControllerRule, new.key, summary, why);
+            return Some(finding.detailed("owner"));
+        }
+    }
+    None
 }
 
 /// An encrypted value that has moved to another name, namespace or scope.

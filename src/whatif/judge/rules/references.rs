@@ -20,6 +20,8 @@ pub struct Need {
     pub entry: Option<String>,
     /// Whether the user works without it, in some way. Such a need counts only if it was met.
     pub is_optional: bool,
+    /// Whether the entry is the `subPath` of a mount. The kubelet makes a missing one a folder.
+    pub is_sub_path: bool,
 }
 
 /// Whether an object names another one.
@@ -33,7 +35,7 @@ pub fn needs(object: &Object) -> Vec<Need> {
     let need = |kind: &str, name: &str, entry: Option<&str>| {
         let kind = Kind::from_name(kind).expect("the kind is built in");
         let object = Key::new(kind, if kind.namespaced() { namespace } else { "" }, name);
-        Need { object, entry: entry.map(str::to_owned), is_optional: false }
+        Need { object, entry: entry.map(str::to_owned), is_optional: false, is_sub_path: false }
     };
     let optional = |need: Need| Need { is_optional: true, ..need };
     if object.kind().name() == "RoleBinding" {
@@ -80,7 +82,7 @@ pub fn needs(object: &Object) -> Vec<Need> {
                 spec.volumes.iter().find(|it| it.name == *mount.text("name")).and_then(|it| it.rest.get(volume));
             let source = source.filter(|it| !it.flag("optional") && it.list("items").is_empty());
             let name = source.and_then(|it| it["name"].as_str().or(it["secretName"].as_str()));
-            all.extend(name.map(|name| need(kind, name, Some(mount.text("subPath")))));
+            all.extend(name.map(|name| Need { is_sub_path: true, ..need(kind, name, Some(mount.text("subPath"))) }));
         }
     }
     all.retain(|need| need.object.name() != "kube-root-ca.crt");
@@ -97,7 +99,7 @@ fn all_needs(edit: &Edit, object: &Object) -> Vec<Need> {
     let mut all = needs(object);
     for named in custom::row(edit, object.kind()).and_then(|row| row.needs(&object.to_json()).ok()).unwrap_or_default()
     {
-        let whole = Need { object: custom::key_of(&named), entry: None, is_optional: false };
+        let whole = Need { object: custom::key_of(&named), entry: None, is_optional: false, is_sub_path: false };
         all.push(whole.clone());
         all.extend(named.entry.map(|entry| Need { entry: Some(entry), ..whole }));
     }
@@ -155,10 +157,14 @@ fn missing_reference(
     replaces: bool,
     abandoned: &[Key],
 ) -> Option<Finding> {
-    let (Need { object: needed, entry, is_optional }, name) = (need, path_name(user));
+    let (Need { object: needed, entry, is_optional, is_sub_path }, name) = (need, path_name(user));
     let was_used = used.contains(need);
     let was_met = || edit.old(needed).is_some_and(|old| entry.as_ref().is_none_or(|entry| has_entry(old, entry)));
     if *is_optional && !replaces && !was_met() {
+        return None;
+    }
+    // The base has lacked this entry, too.
+    if was_used && edit.old(needed).is_some() && !was_met() {
         return None;
     }
     let is_written = edit.written.contains(needed) || abandoned.contains(needed);
@@ -170,6 +176,7 @@ fn missing_reference(
         ("RoleBinding", _) => "it grants nothing",
         _ if user.kind().is_custom() => "its controller can't work",
         _ if *is_optional => "it is optional, so real pods start",
+        _ if *is_sub_path => "real pods get a folder in its place, and may not start",
         _ => "real pods can't start",
     };
     let why = Explanation::new(format!("{effect} without it"));
@@ -178,7 +185,7 @@ fn missing_reference(
         // Someone else may have added the key, if only the manifests show this object.
         let lacked = |entry: &String| edit.old(needed).is_some_and(|old| !has_entry(old, entry));
         let mut required = used.iter().filter(|it| it.object == *needed && !it.is_optional).flat_map(|it| &it.entry);
-        let class = if *is_optional || (!was_met() && (was_used || required.any(lacked))) {
+        let class = if *is_optional || *is_sub_path || (!was_met() && (was_used || required.any(lacked))) {
             Class::Unknown
         } else if edit.has_new_pod(user) {
             Class::Blocked
