@@ -139,14 +139,21 @@ impl RenderOptions {
         let mut clusters = if !is_stated && pointers::are_in_folder(&files) {
             pointers::follow(renderers, request, None)?
         } else {
-            let mut sides = render_path(renderers, request)?;
-            if sides.iter().flat_map(|it| &it.documents).any(pointers::is_pointer) {
-                pointers::follow(renderers, request, Some(sides))?
-            } else {
-                if self.render.is_none() && Side::BOTH.iter().all(|side| files.of(*side).is_chart(&copies.path)) {
-                    let_helm_prune(&mut sides);
+            match render_path(renderers, request) {
+                // The base is broken too. Its other parts can still be judged, each by itself.
+                Err(_) if !is_stated && pointers::is_plain_folder(&files) && renderers[0].input().is_err() => {
+                    pointers::follow(renderers, request, None)?
                 }
-                vec![Rendered { name: request.path.to_owned(), sides }]
+                Err(failure) => return Err(failure),
+                Ok(sides) if sides.iter().flat_map(|it| &it.documents).any(pointers::is_pointer) => {
+                    pointers::follow(renderers, request, Some(sides))?
+                }
+                Ok(mut sides) => {
+                    if self.render.is_none() && Side::BOTH.iter().all(|side| files.of(*side).is_chart(&copies.path)) {
+                        let_helm_prune(&mut sides);
+                    }
+                    vec![Rendered { name: request.path.to_owned(), sides }]
+                }
             }
         };
         let ignored = some_of(copies.ignored.iter().filter(|file| Path::new(file).starts_with(&copies.path)).cloned());

@@ -79,11 +79,18 @@ fn may_point(file: &File) -> bool {
     KINDS.iter().any(|(kind, group, _)| file.has_name(group) && file.has_name(kind))
 }
 
+/// Whether the path is no file, chart or kustomization.
+pub fn is_plain_folder(files: &Files) -> bool {
+    let path = &files.copies.path;
+    let sides = Side::BOTH.map(|side| files.of(side));
+    sides.iter().all(|it| !it.full(path).is_file() && !it.is_chart(path) && it.kustomization(path).is_none())
+}
+
 /// Whether the path is a plain folder with pointers in it.
 pub fn are_in_folder(files: &Files) -> bool {
     let path = &files.copies.path;
     let sides = Side::BOTH.map(|side| files.of(side));
-    sides.iter().all(|it| !it.full(path).is_file() && !it.is_chart(path) && it.kustomization(path).is_none())
+    is_plain_folder(files)
         && sides.iter().any(|it| it.below(path).iter().any(|file| is_data(file) && may_point(&it.file(file))))
 }
 

@@ -394,3 +394,33 @@ fn only_a_new_gap_in_the_settings_of_a_pod_stops_a_change() {
     repository.try_edit([APP, "elsewhere", "database"], &[], 0, &["blog/app: 1 pod replaced"]);
     repository.try_edit([APP, "elsewhere", "ddatabase"], &[], 4, &["nearly the name of one"]);
 }
+
+#[test]
+fn the_endpoints_of_a_new_service_stop_no_change() {
+    const OUTSIDE: &str = "teams/blog/outside.yaml";
+    let repository = fleet(&[]);
+    let manifests = "{ apiVersion: v1, kind: Service, metadata: { name: outside }, spec: { ports: [{ port: 80 }] } }
+---
+{ apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, ports: [{ port: 80 }],
+  metadata: { name: outside, labels: { kubernetes.io/service-name: outside } }, endpoints: [{ addresses: [192.0.2.1] }] }
+";
+    repository.write(OUTSIDE, manifests);
+    repository.expect(&ALL, 0, &["EndpointSlice blog/outside created"]);
+    repository.commit();
+    repository.try_edit([OUTSIDE, "192.0.2.1", "192.0.2.2"], &[], 4, &["the effect of endpoints"]);
+}
+
+#[test]
+#[ignore = "renderers: needs SIM_RENDERERS"]
+fn a_kustomization_that_the_base_can_not_render_stops_only_its_own_changes() {
+    let repository = fleet(&["kustomize"]);
+    let broken = "teams/wiki/kustomization.yaml";
+    repository.write(broken, "secretGenerator: [{ name: login, envs: [.env] }]");
+    repository.write("teams/blog/kustomization.yaml", "resources: [site.yaml]");
+    repository.commit();
+    let question = ["--since=HEAD", "teams", "--accept=program:*"];
+    repository.edit("teams/blog/site.yaml", "site:1", "site:2");
+    repository.expect(&question, 0, &["2 pods replaced", "does not touch what can't be rendered"]);
+    repository.edit(broken, "login", "token");
+    repository.expect(&question, 4, &["teams/wiki was skipped"]);
+}

@@ -108,16 +108,22 @@ fn has_same_targets(edit: &Edit, key: &Key, field: &Changed) -> bool {
     field.name == "targetPort" && Some(edit.behind(key)).is_some_and(|all| !all.is_empty() && all.iter().all(is_same))
 }
 
-/// Whether an object is a new workload or class that nothing depends on yet.
+/// Whether an object is a new workload, class or list of endpoints that nothing depends on yet.
 fn is_unused(edit: &Edit, old: Option<&Object>, new: &Object) -> bool {
     let is_awaited = || edit.all(Kind::Service).any(|(key, it)| edit.old(key).is_some() && it.covers(new));
     // Without a base, the hook of each release looks new.
     let is_hook = || edit.experiment.base.is_none() && new.meta().annotations.keys().any(|key| key.ends_with("/hook"));
     old.is_none()
-        && (new.pod_spec().is_some() || new.kind() == Kind::StorageClass)
+        && (new.pod_spec().is_some() || new.kind() == Kind::StorageClass || is_slice_of_new_service(edit, new))
         && !system::is_essential(new)
         && !is_hook()
         && !is_awaited()
+}
+
+fn is_slice_of_new_service(edit: &Edit, object: &Object) -> bool {
+    let Some(name) = object.meta().labels.get("kubernetes.io/service-name") else { return false };
+    let service = Key::new(Kind::Service, &object.meta().namespace, name);
+    object.kind() == Kind::EndpointSlice && edit.get(&service).is_some() && is_surely_new(edit, &service)
 }
 
 pub fn assumptions(edit: &Edit) -> Vec<Assumption> {
