@@ -35,7 +35,7 @@ use clustersim_whatif::change::inputs;
 use clustersim_whatif::change::sync::HELM_HOOK;
 use copies::{Copies, Rewind, Side};
 use files::Files;
-use render::{Problem, Renderer};
+use render::{HELMFILES, Problem, Renderer};
 
 pub use addresses::source;
 pub use no_cluster::OVERRIDES;
@@ -141,7 +141,7 @@ impl RenderOptions {
         } else {
             match render_path(renderers, request) {
                 // The base is broken too. Its other parts can still be judged, each by itself.
-                Err(_) if !is_stated && pointers::is_plain_folder(&files) && renderers[0].input().is_err() => {
+                Err(_) if !is_stated && has_separate_parts(&files) && renderers[0].input().is_err() => {
                     pointers::follow(renderers, request, None)?
                 }
                 Err(failure) => return Err(failure),
@@ -169,6 +169,12 @@ impl RenderOptions {
         }
         Ok((clusters, files.repaired.take()))
     }
+}
+
+/// Whether the path is a plain folder, and no helmfile joins its parts.
+fn has_separate_parts(files: &Files) -> bool {
+    let is_helmfile = |path: &Path| path.iter().any(|part| HELMFILES.iter().any(|name| part == *name));
+    pointers::is_plain_folder(files) && !files.of(Side::New).below(&files.copies.path).iter().any(|it| is_helmfile(it))
 }
 
 /// An upgrade deletes each object that leaves the release. Hooks and the folder `crds` are no part

@@ -18,7 +18,7 @@ use super::kustomization::Kustomization;
 use super::kustomize::Loading;
 use super::{Failure, RenderOptions, is_same, no_cluster, wrong};
 
-const HELMFILES: [&str; 3] = ["helmfile.yaml", "helmfile.yaml.gotmpl", "helmfile.d"];
+pub const HELMFILES: [&str; 3] = ["helmfile.yaml", "helmfile.yaml.gotmpl", "helmfile.d"];
 /// The id of Git's empty tree, which has no attributes.
 const EMPTY_TREE: &str = "4b825dc642cb6eb9a060e54bf8d69288fbee4904";
 pub const OR_RENDER: &str = "or name another command with --render";

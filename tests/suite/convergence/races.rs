@@ -128,7 +128,7 @@ fn the_effects_that_come_late_have_the_right_origin() {
         ("a-delayed-deletion-hits-a-pod-on-a-tainted-node", not_ready, 129, "pause of kubelet-worker-2"),
         ("a-delayed-deletion-hits-a-pod-on-a-tainted-node", deleted, 132, "scale ReplicaSet default/rep1 to 4"),
         ("a-delayed-write-gives-a-node-a-second-pod-of-a-daemonset", deleted, 400, "pause of etcd-3"),
-        ("a-new-manager-creates-a-pod-for-an-emptied-replicaset", "Removed", 171, "apply Deployment default/dep1"),
+        ("a-new-manager-creates-a-pod-for-an-emptied-replicaset", "Removed", 200, "image of Deployment default/dep1"),
         ("a-new-manager-collects-the-replicaset-of-a-former-deployment", "Removed", 123, "delete Deployment"),
         ("a-pod-is-deleted-before-its-slice-shows-it-ready", "Traffic", 76, "restart StatefulSet shop/sta1"),
     ];

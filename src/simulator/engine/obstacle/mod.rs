@@ -271,7 +271,6 @@ impl Obstacle {
             NoSuchNode(_) | Rejected { is_pinned: true, .. } => {
                 "replace nodeName by a nodeSelector or node affinity".into()
             }
-            Rejected { .. } => "keep the pods off such nodes, or remove what their kubelets refuse".into(),
             VolumeInUse { holder: Some(_), .. } => {
                 "give each pod a PersistentVolumeClaim of its own, or use a ReadWriteMany volume".into()
             }
@@ -295,6 +294,7 @@ impl Obstacle {
             Gated(_)
             | Untried { .. }
             | Unschedulable { .. }
+            | Rejected { .. }
             | NodeLost { .. }
             | VolumeInUse { .. }
             | Image { .. }
