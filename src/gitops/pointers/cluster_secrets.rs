@@ -5,10 +5,10 @@ use clustersim_objects::LabelSelector;
 use clustersim_objects::print::look::{Look, from_base64};
 use serde_json::{Value, json};
 
+use super::projects::{LOCAL_NAME, LOCAL_SERVER};
 use super::sprig::normalized;
 
 pub const LABEL: &str = "argocd.argoproj.io/secret-type";
-const OWN_SERVER: &str = "https://kubernetes.default.svc";
 
 /// The parameters that the generator `clusters` gives. `None` if no declared cluster matches, or
 /// if one of them can't be read.
@@ -33,8 +33,8 @@ pub fn selected<'m>(manifests: impl Iterator<Item = &'m Value>, selector: &Value
         return None;
     }
     // Without a Secret, Argo CD's own cluster has no labels.
-    if selector == LabelSelector::default() && all.iter().all(|cluster| cluster["server"] != OWN_SERVER) {
-        all.extend(parameters(&json!({ "stringData": { "name": "in-cluster", "server": OWN_SERVER } }), false));
+    if selector == LabelSelector::default() && all.iter().all(|cluster| cluster["server"] != LOCAL_SERVER) {
+        all.extend(parameters(&json!({ "stringData": { "name": LOCAL_NAME, "server": LOCAL_SERVER } }), false));
     }
     Some(all)
 }

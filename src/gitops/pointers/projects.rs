@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::argo;
 use super::glob::{matches, matches_path};
 
-const LOCAL_NAME: &str = "in-cluster";
-const LOCAL_SERVER: &str = "https://kubernetes.default.svc";
+pub const LOCAL_NAME: &str = "in-cluster";
+pub const LOCAL_SERVER: &str = "https://kubernetes.default.svc";
 
 pub struct Project<'a> {
     pub project: &'a Value,

@@ -102,7 +102,7 @@ pub fn why_terminating(run: &ObservedRun, pod: &Pod) -> Option<Explanation> {
 }
 
 /// A Node of a dump that is not Ready stays down in the run. If it only lacks its network, the real
-/// kubelet still ends pods, and nobody should power the machine off.
+/// kubelet still ends pods, so the finding gets no advice to power the machine off.
 fn unless_kubelet_runs(run: &ObservedRun, pod: &Pod, why: Explanation) -> Explanation {
     let Some(node) = pod.node.as_deref().map(Key::node) else { return why };
     let lacks_network = |it: &Symptom| it.object.is(&node) && it.trouble == Trouble::Node(NodeError::Network);
