@@ -51,6 +51,8 @@ pub struct WeaknessRow {
 
 /// The single node and the single zone that a cluster may have for ordinary pods.
 pub(super) struct Layout {
+    /// Whether the cluster has no other node at all, not even for DaemonSets.
+    has_one_node: bool,
     only_node: Option<Name>,
     only_zone: Option<Name>,
     /// Pods that must run beside the control plane have no other node than this.
@@ -73,6 +75,7 @@ impl Layout {
         let zones = Vec::from_iter(SortedSet::from_iter(nodes.iter().map(|node| node.shape.labels.get(ZONE))));
         let of_control_plane = Vec::from_iter(plan.first_nodes().filter(|node| is_control_plane(node)));
         Layout {
+            has_one_node: plan.first_nodes().count() == 1,
             only_control_plane: if let [node] = of_control_plane[..] { Some(node.shape.name.clone()) } else { None },
             only_node: if let [node] = nodes[..] { Some(node.shape.name.clone()) } else { None },
             only_zone: if let [zone] = zones[..] { zone.cloned() } else { None },
@@ -104,6 +107,9 @@ impl Round {
         if finding.remedy == Some(Remedy::DrainForce.into()) {
             return Some(Weakness::BarePods);
         }
+        if self.restarts_only_daemon(case, finding) {
+            return Some(Weakness::OneNode);
+        }
         let is_about_cluster = finding.class == Class::ControlPlane || finding.name.risk == Risk::StillChanging;
         if !is_about_cluster && !lacks_replacements(finding) {
             return None;
@@ -117,6 +123,14 @@ impl Round {
         } else {
             None
         }
+    }
+
+    /// Whether a restart ends the only pod of a DaemonSet, which has one pod for lack of nodes.
+    fn restarts_only_daemon(&self, case: CaseId, finding: &Finding) -> bool {
+        case.topic == Topic::Restart
+            && self.layout.has_one_node
+            && finding.mechanism == Some(MechanismKind::OnlyPod)
+            && self.survey(case).workload_of(case.number).kind().has_pod_per_node()
     }
 
     /// Whether pods wait for the only node of the control plane, and no worker would take them.
@@ -158,6 +172,11 @@ pub(super) fn rows(round: &Round) -> Vec<WeaknessRow> {
     }
     let mut rows = Vec::new();
     for (weakness, mut findings) in found {
+        // The pod of a restarted DaemonSet comes back, so any other case says more.
+        let is_passing = |case: &CaseId| weakness == Weakness::OneNode && case.topic == Topic::Restart;
+        if !findings.iter().all(|(case, _)| is_passing(case)) {
+            findings.retain(|(case, _)| !is_passing(case));
+        }
         // The finding about an entry point only repeats that about its cause.
         findings.order_by_key(|(_, finding)| (finding.name.risk == Risk::ENTRY, finding.gravity()));
         let mut cases = Vec::new();
@@ -167,7 +186,7 @@ pub(super) fn rows(round: &Round) -> Vec<WeaknessRow> {
             }
         }
         let gravest = findings[0].1;
-        let of_pods = findings.iter().filter(|(_, finding)| finding.name.risk != Risk::ENTRY);
+        let of_pods = findings.iter().filter(|(case, finding)| finding.name.risk != Risk::ENTRY && !is_passing(case));
         rows.push(WeaknessRow {
             weakness,
             verdict: findings.iter().map(|(_, it)| it.class.verdict()).fold(Verdict::NoHarmFound, Verdict::min),

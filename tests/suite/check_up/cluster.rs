@@ -139,6 +139,14 @@ fn one_node_gets_no_advice_about_replicas() {
 }
 
 #[test]
+fn the_restart_of_a_daemon_set_on_the_only_node_is_no_risk_of_its_own() {
+    let (_, found) = of_file("one-node-agent.json");
+    assert_eq!(row(&found, "shop/logs")["restart"]["dueTo"], "oneNode");
+    let said = text(&read("one-node-agent.json"));
+    assert!(said.contains("only one node; no other harm was found") && !said.contains("don't come back"), "{said}");
+}
+
+#[test]
 fn a_label_that_a_program_sets_makes_the_outage_of_its_service_unsure() {
     let (status, found) = of_file("own-labels.json");
     assert_eq!(json!([status, list(&found["now"]["workloads"]).len()]), json!([4, 1]));
