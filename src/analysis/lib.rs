@@ -30,6 +30,7 @@
 pub mod availability;
 pub mod batch;
 pub mod buckets;
+pub mod call_states;
 pub mod causes;
 pub mod chains;
 pub mod chance;
@@ -56,6 +57,7 @@ pub mod recovery;
 pub mod signs;
 pub mod symptoms;
 pub mod waiting;
+pub mod waits;
 mod window;
 
 use clients::Clients;

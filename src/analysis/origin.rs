@@ -170,6 +170,19 @@ impl Model<'_> {
         }
     }
 
+    /// The position of the fact with which an origin began, if it is one event.
+    pub fn first_fact(&self, origin: Origin) -> Option<usize> {
+        match origin {
+            Origin::Fault(fault) => self.fault_facts.get(fault).copied(),
+            Origin::Step(number) => {
+                let begins = |entry: &Entry| matches!(entry.fact.what, What::StepBegan { step, .. } if step == number);
+                self.record.facts.iter().position(begins)
+            }
+            Origin::Client(fact) | Origin::Load(fact) => Some(fact),
+            Origin::Start | Origin::Autoscaler | Origin::Behaviour | Origin::Unknown => None,
+        }
+    }
+
     /// What reports call a fault or step: `power loss of worker-3`, `drain worker-1`.
     pub fn description(&self, origin: Origin) -> &str {
         match origin {

@@ -47,6 +47,10 @@ impl View {
         // `sim whatif` saves its page, but no record. An earlier run may have left one.
         let changed = |file: &Path| file.metadata().and_then(|it| it.modified()).ok();
         let is_of_whatif = !record.exists() || changed(&self.run.join(super::whatif::JSON_FILE)) > changed(&record);
+        if is_of_whatif && !own.exists() && self.run.join(super::whatif::JSON_FILE).exists() {
+            fail!("{} has no HTML report (run sim whatif again without --no-plots)", self.run.display());
+            return Outcome::BadInput;
+        }
         let of_record = || {
             let record = input::record(&self.run, &[InputKind::RunFolder, InputKind::WhatifFolder])
                 .inspect(warn_of_docker_credentials);

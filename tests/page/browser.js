@@ -1,4 +1,4 @@
-// Starts `sim` and Chromium for the tests. SIM and SIM_CHROMIUM name the programs.
+// Starts `sim` and a browser for the tests. SIM and SIM_CHROMIUM name the programs. SIM_FIREFOX chooses Firefox.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
@@ -7,15 +7,26 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { chromium } from "playwright-core";
+import { chromium, firefox } from "playwright-core";
 
 /** @typedef {import("playwright-core").Page} Tab */
 
 export const repository = fileURLToPath(new URL("../..", import.meta.url));
 export const program = process.env.SIM ?? join(repository, "target/release/sim");
 const scratch = mkdtempSync(join(tmpdir(), "sim-page-"));
-const executablePath = process.env.SIM_CHROMIUM ?? execFileSync("which", ["chromium"], { encoding: "utf8" }).trim();
-const browser = await chromium.launch({ executablePath, args: ["--disable-gpu"] });
+const browser = await launch();
+
+/** Firefox can't emulate these features. */
+const OWN_MEDIA = process.env.SIM_FIREFOX
+  ? { colorScheme: null, contrast: null, forcedColors: null, reducedMotion: null }
+  : {};
+
+function launch() {
+  const { SIM_FIREFOX, SIM_CHROMIUM } = process.env;
+  if (SIM_FIREFOX) return firefox.launch({ channel: "moz-firefox", executablePath: SIM_FIREFOX });
+  const executablePath = SIM_CHROMIUM ?? execFileSync("which", ["chromium"], { encoding: "utf8" }).trim();
+  return chromium.launch({ executablePath, args: ["--disable-gpu"] });
+}
 
 after(async () => {
   await browser.close();
@@ -53,7 +64,8 @@ export function report(status, ...words) {
  * @param {import("playwright-core").BrowserContextOptions} options
  */
 export async function visit(address, use, options = {}) {
-  const tab = await browser.newPage({ viewport: { width: 1440, height: 900 }, ...options });
+  const tab = await browser.newPage({ viewport: { width: 1440, height: 900 }, ...OWN_MEDIA, ...options });
+  tab.setDefaultTimeout(Number(process.env.SIM_PATIENCE ?? 30_000));
   const own = address.startsWith("file:") ? new URL(".", address).href : `${new URL(address).origin}/`;
   /** @type {string[]} */
   const problems = [];

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { button, find, newFolder, report, repository, shows, visit } from "./browser.js";
+import { button, find, newFolder, report, repository, shows, sim, visit } from "./browser.js";
 
 const nodeFailure = report(0, "run", "node-failure");
 const survey = report(1, ..."whatif tests/dumps/web-shop/dump.yaml.gz --complete --each node --seed 1".split(" "));
@@ -98,6 +98,106 @@ test("a click on a row of a check-up shows its case and its patch", () =>
     await shows(tab, ".answer", /one case: lose /);
     await shows(tab, "td.details", /--accept outage/);
   }));
+
+test("one file has all cases of a check-up, and Back returns from each", () => {
+  const folder = newFolder();
+  sim(1, "whatif", "tests/whatif/fragile.yaml", "--out", folder);
+  return visit(report(0, "view", folder, "--no-open"), async (tab) => {
+    await tab.getByRole("tab", { name: /Fixes/ }).click();
+    await tab.getByRole("button", { name: /has no ready endpoint/ }).click();
+    await shows(tab, ".answer", /one case: lose /);
+    await tab.reload();
+    await shows(tab, ".answer", /one case: lose /);
+    await tab.goBack();
+    await shows(tab, ".answer", /one case: drain worker/);
+    await shows(tab, ".cluster [aria-selected=true]", "Fixes");
+  });
+});
+
+test("Back undoes the choice of an object, a search result, a tab and a line of the summary", () =>
+  visit(nodeFailure, async (tab) => {
+    const choices = [
+      () => button(tab, /^worker-1: /).click(),
+      () => find(tab, "deployment/web"),
+      () => tab.getByRole("tab", { name: "Summary" }).click(),
+      () => tab.locator("[aria-label=Harms] button").last().click(),
+    ];
+    const view = () => tab.locator(".inspector :is(h2, [aria-selected=true])").allTextContents();
+    const views = [];
+    for (const choose of choices) {
+      views.push(await view());
+      const address = tab.url();
+      await choose();
+      await tab.waitForURL((url) => url.href !== address);
+    }
+    for (const [heading, name] of views.reverse()) {
+      await tab.goBack();
+      await shows(tab, ".inspector h2", heading);
+      await shows(tab, ".inspector [aria-selected=true]", name);
+    }
+  }));
+
+test("a harm, the missing pods and an eviction lead to the power loss, with its waits", () =>
+  visit(nodeFailure, async (tab) => {
+    await tab.getByLabel("Fold quiet time").uncheck();
+    for (const label of [/requests to default.web failed/, /^webDeployment/]) {
+      const canvas = tab.locator(".lane", { hasText: label }).locator("canvas").first();
+      const width = (await canvas.boundingBox())?.width ?? 0;
+      await canvas.click({ position: { x: (width * 142) / 600, y: 10 } });
+      await shows(tab, ".conclusion", "Cause: power loss of worker-3");
+      await shows(tab, ".chain li:first-child", "power loss of worker-3");
+    }
+    await find(tab, "web marked for deletion");
+    await shows(tab, ".chain", /nodeMonitorGracePeriod.*NoExecute.*5 min.*tolerationSeconds.*marked for deletion/);
+  }));
+
+test("each harm in the summary of a week leads to its own cause", () =>
+  visit(report(0, "run", "random-failures"), async (tab) => {
+    for (const number of [1, 2, 3]) {
+      await tab.getByRole("tab", { name: "Summary" }).click();
+      const line = tab.locator("[aria-label=Harms] button").nth(number);
+      const day = (await line.locator("time").innerText()).slice(0, "day 1 02".length);
+      await line.click();
+      await shows(tab, ".chain li:first-child", day);
+    }
+    assert.doesNotMatch(await tab.locator("body").innerText(), /\d{5}(\.\d)?\ss\b|events\.csv/);
+  }));
+
+test("a box and an arrow lead to their cause", () =>
+  visit(`${report(0, "run", "slow-callee")}#item=&at=90000`, async (tab) => {
+    for (const name of [/^suggestions: /, /^wary → suggestions/]) {
+      await button(tab, name).click();
+      await shows(tab, ".chain", /slowness of ranking.*calls of wary to suggestions failed/);
+      await tab.goBack();
+      await tab.locator(".chain").waitFor({ state: "hidden" });
+    }
+  }));
+
+test("the search finds the page's own words, and shows a dead pod as dead", () =>
+  visit(`${nodeFailure}#item=&at=140000`, async (tab) => {
+    for (const [query, found] of /** @type {const} */ ([
+      ["default/web-6", "Pod"],
+      ["evict", /evict/i],
+      ["powered off", "worker-3"],
+      ["pod not running", /web-.*not running/],
+    ])) {
+      await tab.getByRole("combobox", { name: "Search" }).fill(query);
+      await shows(tab, "[role=option]", found);
+    }
+  }));
+
+test("the keyboard scrolls the summary of a check-up", () =>
+  visit(
+    report(1, "whatif", "tests/whatif/fragile.yaml"),
+    async (tab) => {
+      await tab.getByRole("tab", { name: "Summary" }).click();
+      await shows(tab, ".panel", "Assumed");
+      await tab.keyboard.press("Tab");
+      await tab.keyboard.press("ArrowDown");
+      await tab.waitForFunction(() => (document.querySelector(".panel")?.scrollTop ?? 0) > 0);
+    },
+    { viewport: { width: 1280, height: 800 } },
+  ));
 
 test("a phone shows one pane at a time, within its width", () =>
   visit(

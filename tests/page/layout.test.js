@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { report, visit } from "./browser.js";
+import { act, serve } from "./server.js";
 
 const shop = "whatif tests/dumps/web-shop/dump.yaml.gz --complete --seed 1";
 /** @param {number} status @param {string} command */
@@ -44,24 +45,63 @@ function clippedTexts() {
   return clipped;
 }
 
+/** Runs in the page. Returns the short words that are broken between two lines. */
+function brokenWords() {
+  const broken = [];
+  const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+  while (texts.nextNode()) {
+    const node = texts.currentNode;
+    if (!node.parentElement?.checkVisibility()) continue;
+    // A longer name may be wider than its box.
+    for (const { 0: word, index } of node.textContent?.matchAll(/(?<!\S)[A-Za-z]{2,14}(?!\S)/g) ?? []) {
+      const range = document.createRange();
+      range.setStart(node, index);
+      range.setEnd(node, index + word.length);
+      if (new Set([...range.getClientRects()].map((part) => part.top)).size > 1) broken.push(word);
+    }
+  }
+  return broken;
+}
+
+/** @param {import("./browser.js").Tab} tab */
+async function assertReadable(tab) {
+  assert.deepEqual(await tab.evaluate(clippedTexts), []);
+  assert.deepEqual(await tab.evaluate(brokenWords), []);
+}
+
 for (const [name, address] of Object.entries(pages)) {
   for (const width of [1440, 390]) {
-    test(`${name}: no text is clipped at ${width} pixels`, () =>
+    test(`${name}: no text is clipped or broken at ${width} pixels`, () =>
       visit(
         address,
         async (tab) => {
-          assert.deepEqual(await tab.evaluate(clippedTexts), []);
+          await assertReadable(tab);
           for (const pane of await tab.locator("[role=tab]").all()) {
             if (!(await pane.isVisible())) continue;
             await pane.click();
             // The page is drawn in the next frame. Until then, tabs of the old pane are still visible.
             await pane.and(tab.locator("[aria-selected=true]")).waitFor();
-            assert.deepEqual(await tab.evaluate(clippedTexts), []);
+            await assertReadable(tab);
           }
         },
         { viewport: { width, height: 900 } },
       ));
   }
+}
+
+for (const width of [1280, 390]) {
+  test(`live: no text is clipped or broken at ${width} pixels`, () =>
+    serve(
+      ["node-failure"],
+      async (tab) => {
+        await act(tab, "Cut off zone a");
+        await act(tab, "+1 min", 4);
+        await assertReadable(tab);
+        const hidden = await tab.locator(".words").evaluate((box) => box.scrollHeight - box.clientHeight);
+        assert.equal(hidden, 0);
+      },
+      { viewport: { width, height: 800 } },
+    ));
 }
 
 test("a clipped text is found", () =>

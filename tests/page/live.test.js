@@ -1,49 +1,28 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
+import { request } from "node:http";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { button, find, newFolder, program, shows, sim, visit } from "./browser.js";
+import { button, find, newFolder, shows, sim } from "./browser.js";
+import { act, serve } from "./server.js";
+
+/** @param {import("./browser.js").Tab} tab @param {string} name */
+const isDisabled = (tab, name) => button(tab, name).and(tab.locator("[aria-disabled=true]")).waitFor();
 
 /**
- * Opens the page of a paused server.
- * @param {string[]} words
- * @param {(tab: import("./browser.js").Tab, api: (path: string, patch?: object) => Promise<{ digest?: string }>) => Promise<void>} use
+ * Sends a request to the Docker Engine of a server.
+ * @param {string} folder
+ * @param {string} path
+ * @returns {Promise<void>}
  */
-async function serve(words, use) {
-  const server = spawn(program, ["serve", "--paused", "--no-plots", "--out", newFolder(), ...words]);
-  const ended = once(server, "exit");
-  try {
-    let address = "";
-    for await (const line of createInterface(server.stderr)) {
-      address = line.split("page: ")[1];
-      if (address) break;
-    }
-    const token = decodeURIComponent(address.split("#token=")[1]);
-    const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/merge-patch+json" };
-    await visit(address, (tab) => {
-      assert(!tab.url().includes("token"));
-      return use(tab, async (path, patch) => {
-        const request = { method: patch ? "PATCH" : "GET", headers, body: JSON.stringify(patch) };
-        return (await fetch(new URL(path, address), request)).json();
-      });
+function docker(folder, path, body = {}) {
+  const options = { socketPath: join(folder, "docker.sock"), path, method: "POST" };
+  return new Promise((resolve, reject) => {
+    const sent = request({ ...options, headers: { "Content-Type": "application/json" } }, (response) => {
+      const isFine = (response.statusCode ?? 500) < 300;
+      response.resume().on("end", () => (isFine ? resolve() : reject(new Error(`${path}: ${response.statusCode}`))));
     });
-  } finally {
-    server.kill();
-    await ended;
-  }
-}
-
-/**
- * Clicks a button, and waits for the server's answer.
- * @param {import("./browser.js").Tab} tab
- * @param {string | RegExp} name
- */
-async function act(tab, name, times = 1) {
-  for (let time = 0; time < times; time++) {
-    await Promise.all([tab.waitForResponse((it) => it.request().method() !== "GET"), button(tab, name).click()]);
-  }
+    sent.on("error", reject).end(path.startsWith("/containers/create") ? JSON.stringify(body) : undefined);
+  });
 }
 
 test("kill a node, see the recovery, rewind and save", () =>
@@ -56,7 +35,7 @@ test("kill a node, see the recovery, rewind and save", () =>
     await button(tab, "worker-2: Ready").click();
     await act(tab, "Power off");
     await button(tab, "worker-2: Ready, really powered off").waitFor();
-    await shows(tab, ".answer", "still lacks 2 of 6 pods");
+    await shows(tab, ".answer", /degraded.*still lacks 2 of 6 pods/);
     await act(tab, "+1 min", 7);
     await shows(tab, ".answer", /lacked up to 2 of 6 pods for 3\d\d s/);
     await act(tab, "Rewind 1 min", 3);
@@ -115,4 +94,111 @@ test("kill etcd's leader and cut off a zone, before the scenario's own fault", (
     await act(tab, "+1 min", 2);
     await button(tab, "worker-1: Ready").waitFor();
     await button(tab, "worker-3: NotReady, really powered off").waitFor();
+  }));
+
+test("a rollout is not blocked while the clock stands, and a harm is not taken back", () =>
+  serve([], async (tab, api) => {
+    await act(tab, "Deploy a sample app");
+    await act(tab, "+1 min");
+    await find(tab, "deployment/web");
+    await act(tab, "Restart");
+    await shows(tab, ".answer .badge", /starting|no harm so far/);
+    await act(tab, "+1 min");
+    await shows(tab, ".answer .badge", "no harm so far");
+
+    const setImage = (/** @type {string} */ image) =>
+      api("/apis/apps/v1/namespaces/default/deployments/web", {
+        spec: { template: { spec: { containers: [{ name: "nginx", image }] } } },
+      });
+    await setImage("NGINX");
+    await act(tab, "+1 min", 2);
+    await shows(tab, ".answer .badge", /^blocked$/);
+    await setImage("nginx:1.27");
+    await act(tab, "+1 min", 2);
+    await shows(tab, ".answer.bad .badge", /harm|earlier/);
+    await act(tab, "Reset");
+    await shows(tab, ".answer .badge", "no harm so far");
+  }));
+
+test("the page names itself as the client that deletes, and asks before it deletes a workload", () =>
+  serve([], async (tab) => {
+    await act(tab, "Deploy a sample app");
+    await act(tab, "+1 min");
+    await find(tab, "pod/web");
+    await act(tab, "Delete");
+    await shows(tab, ".panel", "marked for deletion");
+    await button(tab, /marked for deletion/).click();
+    await shows(tab, ".chain", "the client sim-page");
+
+    await find(tab, "deployment/web");
+    await tab.getByRole("spinbutton").fill("99999999999");
+    await act(tab, "Scale");
+    assert.equal(await tab.getByRole("alert").count(), 0);
+    await button(tab, "Delete").click();
+    await button(tab, "Cancel").click();
+    await act(tab, "+1 min");
+    await shows(tab, ".lane", "6 available");
+    await act(tab, "Delete");
+    await isDisabled(tab, "Scale");
+  }));
+
+test("a DaemonSet and a CronJob have buttons, and a zone that is off can't be powered off", async () => {
+  await serve(["daemon-rollout", "--set=faults=[]"], async (tab) => {
+    await act(tab, "+1 min");
+    await find(tab, "daemonset/");
+    await act(tab, "Restart");
+    await find(tab, "zone/a");
+    await act(tab, "Power off");
+    await isDisabled(tab, "Power off");
+    await act(tab, "End the power loss");
+    await isDisabled(tab, "End the power loss");
+  });
+  await serve(["missed-cronjob"], async (tab) => {
+    await act(tab, "+1 min");
+    await find(tab, "cronjob/");
+    await act(tab, "Suspend");
+    await isDisabled(tab, "Suspend");
+    await act(tab, "Resume");
+  });
+});
+
+for (const mode of [["--docker"], ["--docker", "--nodes=3"]]) {
+  test(`with ${mode.join(" ")}, the host has buttons, and its faults can be ended`, () =>
+    serve(mode, async (tab, api, folder) => {
+      await act(tab, "+1 min");
+      await act(tab, "Play");
+      if (mode.length > 1) await docker(folder, "/images/create?fromImage=busybox&tag=latest");
+      await docker(folder, "/containers/create?name=job", { Image: "busybox", Cmd: ["sleep", "100000"] });
+      await docker(folder, "/containers/job/start");
+      await act(tab, "Pause");
+      await button(tab, "job: running").click();
+      await act(tab, "Run out of memory");
+      await act(tab, "+1 min");
+      await isDisabled(tab, "Crash");
+      await shows(tab, ".answer", "job did not serve");
+
+      await act(tab, "Power off the machine");
+      await button(tab, "Docker Engine: down").waitFor();
+      await isDisabled(tab, "Power off the machine");
+      await act(tab, "Stop the registries");
+      await isDisabled(tab, "Stop the registries");
+      await find(tab, "fault/ power");
+      await act(tab, "End the fault");
+      await act(tab, "End all faults");
+      await act(tab, "+1 min");
+      await button(tab, "Docker Engine: running").waitFor();
+      assert.equal((await api("/sim/v1/status")).activeFaults, 0);
+    }));
+}
+
+test("a slow request shows that the server is busy, and disables the other buttons", () =>
+  serve([], async (tab) => {
+    const gate = Promise.withResolvers();
+    await tab.route("**/sim/v1/advance", (route) => gate.promise.then(() => route.continue()));
+    await button(tab, "+1 min").click();
+    await shows(tab, "[role=status]", "The server is busy: +1 min");
+    await isDisabled(tab, "Power off worker-3");
+    gate.resolve(undefined);
+    await act(tab, "Power off worker-3");
+    await button(tab, "worker-3: Ready, really powered off").waitFor();
   }));

@@ -63,6 +63,7 @@ mod oracle;
 mod outages;
 mod output;
 mod page;
+mod page_causes;
 mod panics;
 mod paper;
 mod patches;

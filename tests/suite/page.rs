@@ -251,3 +251,17 @@ fn a_refused_template_is_not_quoted() {
     .json();
     assert!(json.contains("spec.template: Invalid value: <redacted>: field is immutable") && !json.contains("hunter2"));
 }
+
+#[test]
+fn a_question_without_plots_and_a_duration_without_its_faults_get_one_message_each() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::copy("tests/whatif/fragile.yaml", folder.path().join("app.yaml")).unwrap();
+    sim_with_status(folder.path(), "whatif app.yaml --restart deployment/api --seed 1 --no-plots --out out", 0);
+    for (line, words) in [
+        ("view out --no-open", "without --no-plots"),
+        ("run random-failures --set duration=24h --no-output", "27 faults begin after the end of the run; to leave"),
+    ] {
+        let error = String::from_utf8(sim_with_status(folder.path(), line, 2).stderr).unwrap();
+        assert!(error.lines().count() == 1 && error.contains(words), "{error}");
+    }
+}

@@ -101,14 +101,14 @@ impl Measure {
 
     /// Its periods with one origin each. Harm with one origin, or without periods, stays whole.
     pub(super) fn into_episodes(self, model: &Model) -> Vec<Measure> {
-        let mut groups: SortedMap<Origin, Vec<&Measure>> = SortedMap::new();
+        let mut groups: SortedMap<(Origin, Option<usize>), Vec<&Measure>> = SortedMap::new();
         for period in self.periods.iter().filter(|period| period.is_harm) {
             // Each change of the load is an origin, but they are all the same news.
             let origin = match period.origin(model) {
                 Origin::Load(_) => Origin::Load(0),
                 other => other,
             };
-            groups.entry(origin).or_default().push(period);
+            groups.entry((origin, period.act(model))).or_default().push(period);
         }
         let is_whole = groups.len() == 1 && self.periods.iter().all(|period| period.is_harm);
         let episodes = Vec::from_iter(groups.values().filter(|_| !is_whole).map(|periods| self.joined(periods)));
@@ -133,6 +133,11 @@ impl Measure {
             periods: periods.iter().map(|period| (*period).clone()).collect(),
             ..telling.clone()
         }
+    }
+
+    /// For a Docker host: the note of the command or fault that has caused it.
+    fn act(&self, model: &Model) -> Option<usize> {
+        super::docker::act_behind(&model.record.docker.as_ref()?.record.story, self.note?)
     }
 
     pub fn origin(&self, model: &Model) -> Origin {

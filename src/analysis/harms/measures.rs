@@ -2,15 +2,17 @@
 
 use clustersim_base::{Duration, Map, SortedMap, SortedSet, Time};
 use clustersim_objects::{Change, Key};
+use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::{Decision, StepRole};
 use clustersim_simulator::engine::plan::Impact;
 use clustersim_simulator::engine::record::ending::PENDING;
-use clustersim_simulator::engine::record::{Entry, FaultInfo, UnfinishedStep};
+use clustersim_simulator::engine::record::{Entry, FaultInfo, Record, UnfinishedStep};
 
 use super::control_plane::{CONTROLLER_MANAGER, beginning, fault_near};
 use super::pod_facts::PodFacts;
 use super::pods::is_only_starting;
+use super::removals::has_moved_lately;
 use super::{Measure, Scope};
 use crate::Analysis;
 use crate::availability::SLOW;
@@ -106,20 +108,23 @@ impl Measures {
         let leaderless = self.all.get(&(LeaderlessSeconds, CONTROLLER_MANAGER.to_owned()));
         let without_controller = leaderless.filter(|measure| measure.lasts).and_then(|measure| measure.fact);
         for key in record.ending.rollouts.iter().map(|rollout| &rollout.workload) {
-            let is_under_way = is_only_starting(model, key);
-            if is_under_way {
-                self.starting = Some(key.clone());
-            }
             let subject = Subject::Object(key.clone());
             let is_release = |it: &Entry| *it.fact.change() == Change::Template && it.fact.subject == subject;
             let began = record.facts.iter().rposition(is_release);
+            if self.scope.is_live && is_paused(record, key) {
+                continue;
+            }
+            let is_under_way = is_only_starting(model, key) || (self.scope.is_live && is_moving(model, key));
+            if is_under_way {
+                self.starting = Some(key.clone());
+            }
             let measure = self.count_of(UnfinishedRollout, key, 1.0).shown_by(model, without_controller.or(began));
             measure.lasts = true;
             measure.is_dip = is_under_way;
         }
         let mut steps = Vec::from_iter(record.failed_steps.iter().map(|step| (step.number, &*step.description)));
         for step in &record.unfinished {
-            if step.may_fail && model.end.since(step.at) < SLOW {
+            if self.scope.is_live || (step.may_fail && model.end.since(step.at) < SLOW) {
                 self.step_under_way = Some(step.clone());
             } else {
                 steps.push((step.number, &step.description));
@@ -215,6 +220,25 @@ impl Measures {
             }
         }
     }
+}
+
+/// Whether a client has paused the rollout of a Deployment.
+fn is_paused(record: &Record, workload: &Key) -> bool {
+    record.object(workload).and_then(|object| object.as_deployment()).is_some_and(|deployment| deployment.spec.paused)
+}
+
+/// Whether a rollout has begun or moved shortly before the end, and no pod has waited long.
+fn is_moving(model: &Model, workload: &Key) -> bool {
+    let record = model.record;
+    let has_fact = |subject: Subject, time: Duration| {
+        let mut latest = record.facts.iter().rev().take_while(|entry| model.end.since(entry.at) <= time);
+        latest.any(|entry| entry.fact.subject == subject)
+    };
+    // Not every change by a client is a fact about the workload.
+    let is_new = has_fact(Subject::Object(workload.clone()), SLOW) || has_fact(Subject::Actor(Address::Outside), BRIEF);
+    let mut waiting = record.ending.waiting.iter().filter(|group| group.workload.as_ref() == Some(workload));
+    let is_stuck = waiting.any(|group| group.since.is_some_and(|since| model.end.since(since) > SLOW));
+    !is_stuck && (is_new || has_moved_lately(model, workload))
 }
 
 /// The fault that keeps a step from ending: one of a node that it waits for, or of the control

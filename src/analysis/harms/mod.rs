@@ -247,6 +247,37 @@ impl Harm {
         record.ending.held_removals.iter().find(|held| held.workload.as_ref().unwrap_or(&held.pod) == owner)
     }
 
+    /// The harm of each of its periods. Harm that is only counted has none.
+    pub fn periods(&self, model: &Model) -> Vec<Harm> {
+        let mut all = Vec::new();
+        for period in self.measure.periods.iter().filter(|period| period.is_harm) {
+            // Repetitions of the run may have corrected the origin that the chains give.
+            let is_typical = period.origin(model) == self.measure.origin(model);
+            all.push(Harm {
+                kind: self.kind,
+                subject: self.subject.clone(),
+                measure: Measure { object: self.measure.object.clone(), ..period.clone() },
+                origin: if is_typical { self.origin } else { period.origin(model) },
+                evidence: if is_typical { self.evidence.clone() } else { Evidence::Recorded },
+                is_one_of_several: self.is_one_of_several || self.measure.periods.len() > 1,
+                is_undecided: self.is_undecided,
+            });
+        }
+        all
+    }
+
+    /// The position of the fact whose chain of causes explains it best.
+    pub fn telling_fact(&self, model: &Model) -> Option<usize> {
+        let measure = &self.measure;
+        if self.origin != measure.origin(model)
+            && let Some(beginning) = model.first_fact(self.origin)
+        {
+            return Some(beginning);
+        }
+        let is_of_fault = measure.fact.is_some_and(|fact| model.fault_of(fact).is_some());
+        if is_of_fault { measure.fact } else { measure.obstacle.or(measure.fact) }
+    }
+
     /// How long it took, if it has a duration.
     pub fn seconds(&self) -> Option<f64> {
         self.measure.seconds(self.kind)

@@ -7,7 +7,7 @@ use super::hold_ups::{HoldUp, holding_fault};
 use super::installation::{installed_at, is_undisturbed};
 use super::measures::{BRIEF, Measures};
 use super::pod_facts::PodFacts;
-use super::tolerance::{Notice, is_overdue, is_spare_at_end, lacks_only_needless_pods, notice};
+use super::tolerance::{Notice, REPLACEMENT, is_overdue, is_spare_at_end, lacks_only_needless_pods, notice};
 use super::{Measure, margin};
 use crate::availability::{SLOW, Shortage, Span, length, shares, shortages};
 use crate::members::Margin;
@@ -26,6 +26,8 @@ struct Series {
     counts: Vec<(Time, u64, u64)>,
     /// The fact behind each count.
     facts: Vec<usize>,
+    /// Whether the run goes on, so that the pods which are missing now may still come in time.
+    is_live: bool,
 }
 
 /// Whether a workload ends the run with pods about which nothing is known to be wrong.
@@ -121,9 +123,10 @@ impl Lack {
         let key = model.workloads[workload].key;
         let is_open = all.last().is_some_and(|last| last.until.is_none());
         let is_starting = is_open && is_only_starting(model, key);
+        let may_be_in_time = series.is_live && all.last().is_some_and(|last| length(&last.spans) <= REPLACEMENT);
         let starts_late = |shortage: &Shortage| {
             let wait = length(&shortage.spans[..shortage.spans.len() - shortage.loss().len()]);
-            wait > if shortage.until.is_some() || is_starting { SLOW } else { BRIEF }
+            wait > if shortage.until.is_some() || is_starting || series.is_live { SLOW } else { BRIEF }
         };
         let is_installation =
             |shortage: &Shortage| shortage.until.is_some() && shortage.until <= installed_at(facts, workload);
@@ -142,7 +145,7 @@ impl Lack {
             is_harm && (facts.is_placeholder(key) || lacks_only_needless_pods(facts, workload, &spans, &drop_facts));
         let is_as_planned = |shortage: &Shortage| series.is_as_planned(shortage, facts, workload);
         let is_delayed = is_late && all.iter().any(|it| starts_late(it) && !is_installation(it) && !is_as_planned(it));
-        let is_passing = !is_delayed && (is_starting || !is_open);
+        let is_passing = !is_delayed && (is_starting || !is_open || may_be_in_time);
 
         let mut missing = Measure { is_harm, object: Some(key.clone()), ..Measure::default() };
         missing.amount.value =
@@ -200,7 +203,8 @@ impl Measures {
     ) {
         let key = model.workloads[workload].key;
         let own = Vec::from_iter(model.workloads[workload].steps.iter().map(|step| (step.at, step.wanted)));
-        let series = Series::new(model, key, base.map_or(&own, |(wanted, _)| wanted));
+        let mut series = Series::new(model, key, base.map_or(&own, |(wanted, _)| wanted));
+        series.is_live = self.scope.is_live;
         let mut all = shortages(&series.counts, model.end);
         all.retain(|shortage| shortage.until.is_none_or(|until| until > self.scope.since));
         let was_late = base.is_some_and(|(_, was_late)| *was_late);

@@ -38,9 +38,9 @@ fn beginning(model: &Model, held: &HeldRemoval) -> Option<usize> {
     model.record.facts.iter().rposition(|entry| begins(entry) && entry.fact.subject == node)
 }
 
-/// Whether a pod of a workload has ended or got ready shortly before the end. A
-/// PodDisruptionBudget then only sets the pace.
-fn has_moved_lately(model: &Model, owner: &Key) -> bool {
+/// Whether a pod of a workload has ended or got ready shortly before the end. A drain or a rollout
+/// then goes on at its pace.
+pub(super) fn has_moved_lately(model: &Model, owner: &Key) -> bool {
     let Ok(workload) = model.workloads.binary_search_by_key(&owner, |workload| workload.key) else { return false };
     let mut times = model.pods_of(workload).flat_map(|pod| [pod.ready, pod.deleted.map(|it| it.at), pod.removed]);
     times.any(|at| at.is_some_and(|at| model.end.since(at) < SLOW))

@@ -11,7 +11,7 @@ use crate::model::{Model, Pod};
 use crate::origin::Origin;
 
 /// The pods of a lost node are replaced within this time, with the usual settings.
-const REPLACEMENT: Duration = Duration::from_secs(450);
+pub(super) const REPLACEMENT: Duration = Duration::from_secs(450);
 
 /// What users notice of a missing pod that comes back.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

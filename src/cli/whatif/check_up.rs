@@ -5,14 +5,13 @@ use std::path::{Path, PathBuf};
 
 use clustersim_base::text::{printable, quoted};
 use clustersim_report::ReportError;
-use clustersim_report::folder;
+use clustersim_report::{folder, page};
 use clustersim_scenario::{InputError, name_from};
 use clustersim_tools::sweep::plan::Seeds;
 use clustersim_whatif::answer::Verdict;
 use clustersim_whatif::change::experiment::Experiment;
 use clustersim_whatif::check_up::patches::{self, FIXES};
 use clustersim_whatif::check_up::{CheckUp, QUESTIONS, TopicResult};
-use clustersim_whatif::output::check_up::{MOST_PAGES, page_file};
 use clustersim_whatif::output::picture;
 
 use super::{JSON_FILE, PICTURE, Whatif, command, fitting, no_answer};
@@ -83,7 +82,7 @@ impl Whatif {
             files.extend(names.map(|name| format!("{subfolder}/{name}")));
         }
         if !self.no_plots {
-            files.extend(pages_and_picture());
+            files.extend(page_and_picture());
         }
         folder::check(&dir, &files).map_err(lacking)
     }
@@ -113,18 +112,12 @@ impl Whatif {
                 &format!("questions: each has a folder; read it, then run: {}\n", run(&format!("{QUESTIONS}/FOLDER")));
         }
         if !self.no_plots {
-            let mut written = Ok(());
-            for (number, (mut page, answer)) in
-                check_up.pages(command, jobs).map_err(no_answer)?.into_iter().enumerate()
-            {
-                page.title.clone_from(&name);
-                written = written.and(folder::write_bytes(&folder, &page_file(number), page.html().as_bytes()));
-                if number == 0 {
-                    written = written.and(folder::pictures::write(&folder, PICTURE, || picture::draw(&answer)));
-                }
-            }
-            written.map_err(unwritten)?;
-            places += &crate::view::line(&folder.join(page_file(0)));
+            let (mut pages, answers): (Vec<_>, Vec<_>) =
+                check_up.pages(command, jobs).map_err(no_answer)?.into_iter().unzip();
+            pages.iter_mut().for_each(|page| page.title.clone_from(&name));
+            let written = folder::write_bytes(&folder, page::FILE, page::html_of_cases(&pages).as_bytes());
+            written.and(folder::pictures::write(&folder, PICTURE, || picture::draw(&answers[0]))).map_err(unwritten)?;
+            places += &crate::view::line(&folder.join(page::FILE));
         }
         if !self.json {
             print_out(&places);
@@ -139,7 +132,7 @@ fn write_results(dir: &Path, check_up: &CheckUp, json: &str) -> Result<(), Repor
     folder::check(dir, &Vec::from_iter(files.iter().map(|(name, _)| name.clone())))?;
     let has_patches = |name: &String| [FIXES, QUESTIONS].iter().any(|folder| Path::new(name).starts_with(folder));
     let earlier_fixes = folder::written(dir).into_iter().filter(has_patches);
-    for file in earlier_fixes.chain(pages_and_picture()) {
+    for file in earlier_fixes.chain(page_and_picture()) {
         folder::remove(dir, &file)?;
     }
     folder::write_bytes(dir, JSON_FILE, json.as_bytes())?;
@@ -149,6 +142,6 @@ fn write_results(dir: &Path, check_up: &CheckUp, json: &str) -> Result<(), Repor
     Ok(())
 }
 
-fn pages_and_picture() -> impl Iterator<Item = String> {
-    (0..MOST_PAGES).map(page_file).chain(folder::pictures::files(PICTURE))
+fn page_and_picture() -> impl Iterator<Item = String> {
+    [page::FILE.to_owned()].into_iter().chain(folder::pictures::files(PICTURE))
 }

@@ -145,9 +145,7 @@ fn is_report(dir: &Path, name: &str) -> bool {
         (stem, "svg") => {
             is_report(dir, &format!("{stem}.png")) && head(&path).starts_with(clustersim_canvas::SVG_SIGNATURE)
         }
-        (stem, "html") if stem == "report" || stem.starts_with("case-") => {
-            head(&path).contains("<title>clustersim</title>")
-        }
+        ("report", "html") => head(&path).contains("<title>clustersim</title>"),
         ("docker-commands", "txt") => has_record(dir) && text(&path).contains("\n(exit code "),
         ("shard", "json") => head(&path).starts_with(r#"{"header":{"format":1,"build":"#),
         _ => false,

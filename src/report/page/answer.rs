@@ -14,18 +14,17 @@ use crate::model::{Bucket, path_name};
 use crate::summary::line::Paint;
 use crate::summary::{self, availability, recovery_table, trace};
 
-/// The most harms in the list of the summary.
-const MOST_HARMS: usize = 20;
-
+/// `harms` has the lines of the summary about the harms.
 pub fn add(
     report: &Report,
     interest: Interest,
     answer: &answer::Answer,
     opening: Option<(FactNumber, Millis)>,
+    harms: Vec<Line>,
     page: &mut Page,
 ) {
     let (model, record) = (&report.model, report.model.record);
-    let story = if report.has_cluster() { summary::story(report).lines } else { Vec::new() };
+    let story = if report.has_cluster() { summary::story(report, "see the timeline").lines } else { Vec::new() };
     let checks = checks(record);
     page.subtitle = subtitle(report, interest);
     page.answer = verdict(report, interest, answer);
@@ -48,10 +47,6 @@ pub fn add(
         let texts = texts.iter().filter(|text| !text.is_empty());
         Section::list(title, texts.map(|text| Line::new(tone, text.to_string())).collect())
     };
-    let harm = |harm: &answer::Harm| Line {
-        at: harm.measure.from.map(|at| Millis::between(model.start, at)),
-        ..Line::new(if harm.measure.is_dip { Tone::Plain } else { Tone::Bad }, answer::sentence(report, harm))
-    };
     let results = match report.has_cluster() {
         true => trace::text(model) + &recovery_table::text(report, &Paint(false)),
         false => summary::summary(report, false),
@@ -59,7 +54,7 @@ pub fn add(
     let availability = availability::lines(report).into_iter().map(|text| Line::new(Tone::Plain, text));
     let sections = [
         Section::list("Availability", availability.collect()),
-        Section::list("Harms", answer.all().take(MOST_HARMS).map(harm).collect()),
+        Section::list("Harms", harms),
         list(
             "Advice",
             Tone::Plain,
@@ -122,7 +117,23 @@ pub fn tone(verdict: answer::Verdict) -> Tone {
 fn verdict(report: &Report, interest: Interest, answer: &answer::Answer) -> Answer {
     let is_live = interest.live.is_some();
     let mut headline = answer::headline(report, answer);
+    let lasting_dip =
+        if is_live { answer.dips.iter().find(|dip| dip.measure.lasts && dip.measure.pods.is_some()) } else { None };
+    let mut lines = answer::details(report, answer);
+    let is_only_early = matches!(answer.doubts.first(), None | Some(Doubt::Unnoticed(_) | Doubt::Starting(_)));
+    let is_harm_over = answer.harms.iter().all(|harm| !harm.measure.lasts);
     let (tone, label) = match (answer.verdict, answer.doubts.first()) {
+        _ if let Some(dip) = lasting_dip.filter(|_| is_only_early && is_harm_over) => {
+            let earlier = std::mem::replace(&mut headline, answer::sentence(report, dip));
+            lines = Vec::from_iter(answer::cause(report, answer, dip).map(|cause| format!("Cause: {cause}")));
+            lines.push("This is no harm if the pods come back in the usual time.".to_owned());
+            if answer.harms.is_empty() {
+                (Tone::Warn, "degraded")
+            } else {
+                lines.push(format!("Earlier: {earlier}"));
+                (Tone::Bad, "degraded, harm earlier")
+            }
+        }
         (answer::Verdict::Unsure, Some(Doubt::Starting(_))) if is_live => (Tone::Busy, "starting"),
         (answer::Verdict::NoHarmFound, _) if is_live => (Tone::Good, "no harm so far"),
         (answer::Verdict::NoHarmFound, _) if report.study().is_some() => {
@@ -131,7 +142,9 @@ fn verdict(report: &Report, interest: Interest, answer: &answer::Answer) -> Answ
         }
         (verdict, _) => (tone(verdict), verdict.word()),
     };
-    let mut lines = answer::details(report, answer);
+    if let Some(dip) = lasting_dip.filter(|_| !is_harm_over) {
+        lines.insert(0, format!("Now: {}", answer::sentence(report, dip)));
+    }
     lines.extend(assumed(&report.model.record.assumptions));
     Answer { tone, label: label.to_owned(), headline, lines, ..Answer::default() }
 }

@@ -109,18 +109,20 @@ impl Section {
     }
 }
 
-/// A sentence. A click selects its fact, or else goes to its time.
+/// A sentence. A click selects its fact, or else goes to its time and selects its item.
 #[derive(Serialize)]
 pub struct Line {
     pub text: String,
     pub tone: Tone,
     pub at: Option<Millis>,
     pub fact: Option<FactNumber>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub item: Option<ItemId>,
 }
 
 impl Line {
     pub fn new(tone: Tone, text: String) -> Line {
-        Line { text, tone, at: None, fact: None }
+        Line { text, tone, at: None, fact: None, item: None }
     }
 }
 
@@ -140,8 +142,8 @@ pub struct TableRow {
     /// A click on the row shows these paragraphs, and then the code.
     pub details: Vec<String>,
     pub code: String,
-    /// The page beside this one that shows the row's case. A click on the row opens it.
-    pub link: Option<String>,
+    /// The position of the page in the same file that shows the row's case. A click opens it.
+    pub case: Option<usize>,
     /// Whether this page shows the row's case. Its details are then open at first.
     #[serde(rename = "isShown")]
     pub is_shown: bool,
@@ -161,6 +163,9 @@ pub struct Item {
     pub states: Vec<(Millis, Look)>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub truths: Vec<Truth>,
+    /// The times of its harms, the gravest first. They may overlap.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub reasons: Vec<Reason>,
     /// The node of a pod, each from its time on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub places: Vec<(Millis, Option<ItemId>)>,
@@ -172,12 +177,12 @@ pub struct Item {
 }
 
 impl Item {
-    pub(super) fn new(id: String, kind: &'static str, name: String) -> Item {
+    pub fn new(id: String, kind: &'static str, name: String) -> Item {
         Item { id, kind, name, ..Item::default() }
     }
 
     /// Adds a state after all others.
-    pub(super) fn enter(&mut self, at: Millis, look: Look) {
+    pub fn enter(&mut self, at: Millis, look: Look) {
         self.states.pop_if(|(since, _)| *since >= at);
         if self.last_look() != look {
             self.states.push((at, look));
@@ -203,6 +208,17 @@ pub struct Truth {
     pub fact: FactNumber,
 }
 
+/// A time in which an item suffers, and why.
+#[derive(Clone, Serialize)]
+pub struct Reason {
+    pub from: Millis,
+    pub until: Millis,
+    /// The fact whose causes explain it.
+    pub fact: Option<FactNumber>,
+    /// The harm and its cause in sentences.
+    pub lines: Vec<String>,
+}
+
 #[derive(Default, Serialize)]
 pub struct Detail {
     /// How things stand at the end, and why.
@@ -216,7 +232,8 @@ pub struct Detail {
     pub actions: Vec<Action>,
 }
 
-/// A button of a live page, and the request that it sends.
+/// A button of a live page, and the request that it sends. A button that can't work now stays in
+/// its place, so that no other one gets its clicks.
 #[derive(Serialize)]
 pub struct Action {
     pub label: String,
@@ -225,10 +242,22 @@ pub struct Action {
     pub body: String,
     /// If set, the user chooses a number, which replaces [`Action::AMOUNT`] in the body.
     pub amount: Option<u64>,
+    /// If set, the page asks this before it sends the request.
+    pub question: Option<String>,
+    /// Why the button is disabled, if it is.
+    pub obstacle: Option<&'static str>,
 }
 
 impl Action {
     pub const AMOUNT: &str = "$amount";
+
+    /// Disables the button if the condition holds.
+    pub fn unless(mut self, condition: bool, obstacle: &'static str) -> Action {
+        if condition {
+            self.obstacle.get_or_insert(obstacle);
+        }
+        self
+    }
 }
 
 #[derive(Serialize)]
@@ -312,6 +341,8 @@ pub struct Facts {
     pub item: Vec<Option<ItemId>>,
     pub tone: Vec<Tone>,
     pub text: Vec<String>,
+    /// The facts that follow their cause only after a timer, each with the sentence about that.
+    pub waits: Vec<(FactNumber, String)>,
 }
 
 impl Facts {

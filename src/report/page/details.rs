@@ -78,10 +78,9 @@ fn most_important(items: &Items) -> Vec<ItemId> {
 
 fn story(items: &Items, narrator: &Narrator, topic: &Topic) -> Vec<Line> {
     let lines = narrator.lines(topic).into_iter().map(|line| Line {
-        text: line.text,
-        tone: line.entry.map_or(Tone::Plain, |entry| facts::tone(&entry.fact)),
         at: Some(items.millis(line.at)),
         fact: line.entry.map(|entry| facts::number(items.model.record, entry)),
+        ..Line::new(line.entry.map_or(Tone::Plain, |entry| facts::tone(&entry.fact)), line.text)
     });
     shortened(lines.collect())
 }

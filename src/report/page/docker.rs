@@ -2,16 +2,30 @@
 
 use clustersim_base::words::grouped;
 use clustersim_base::{Map, SortedMap, Time};
+use clustersim_containers::docker::host::{HostFact, What};
+use clustersim_containers::docker::hosts::on_host;
 use clustersim_simulator::engine::record::HostResults;
 
-use super::{Curve, Detail, FactNumber, Group, Item, ItemId, Lane, Line, Look, Millis, Page, Tone, facts};
+use super::{Curve, Detail, FactNumber, Group, Item, ItemId, Lane, Line, Look, Millis, Page, Reason, Tone, facts};
 use crate::Report;
 use crate::story::ContainerStories;
 use clustersim_analysis::containers::{self, Condition};
 
+/// The kind of the items for Docker Engine.
+pub const ENGINE: &str = "Daemon";
+
 /// The clock of a host begins at zero.
 fn millis(at: Time) -> Millis {
     Millis::between(Time::ZERO, at)
+}
+
+pub fn container_id(name: &str) -> String {
+    format!("container/{name}")
+}
+
+/// `host` is empty if the only host has no name.
+pub fn engine_id(host: &str) -> String {
+    on_host(host, "engine").to_string()
 }
 
 pub fn add(report: &Report, results: &HostResults, page: &mut Page) {
@@ -19,8 +33,9 @@ pub fn add(report: &Report, results: &HostResults, page: &mut Page) {
     let mut ids: Map<&str, ItemId> = Map::default();
     let mut hosts: SortedMap<&str, Vec<ItemId>> = SortedMap::new();
     let conclusions = ContainerStories::conclusions(&report.model.record.scenario, results);
+    add_engines(report, results, page);
     for lane in containers::lanes(&results.record.facts) {
-        let mut item = Item::new(format!("container/{}", lane.name), "Container", lane.name.to_string());
+        let mut item = Item::new(container_id(lane.name), "Container", lane.name.to_string());
         lane.changes.iter().for_each(|(at, condition)| item.enter(millis(*at), condition.map_or(Look::Absent, look)));
         let conclusion = Vec::from_iter(conclusions.get(lane.name).cloned());
         item.detail = Some(Box::new(Detail { conclusion, ..Detail::default() }));
@@ -30,7 +45,8 @@ pub fn add(report: &Report, results: &HostResults, page: &mut Page) {
         page.lanes.push(Lane::of_item(id, &item));
         page.items.push(item);
     }
-    let host = |(name, members)| Group { title: format!("Docker host {name}"), item: None, members };
+    let host =
+        |(name, members)| Group { title: format!("Docker host {name}").trim_end().to_owned(), item: None, members };
     page.zones.extend(hosts.into_iter().map(host));
     for (number, (at, text)) in (1..).zip(&results.acts) {
         let mut item = Item::new(
@@ -52,6 +68,41 @@ pub fn add(report: &Report, results: &HostResults, page: &mut Page) {
         let points = seconds.into_iter().flat_map(|(at, failed)| [(Millis(at), failed), (Millis(at + 1000), 0.0)]);
         let (label, item) = (format!("Requests to {}", served.container), ids.get(served.container.as_str()).copied());
         page.lanes.push(Lane { label, item, curves: vec![Curve::failures(points.collect())], ..Lane::default() });
+    }
+}
+
+/// The Docker Engine of each host. Its containers may go on without it.
+fn add_engines(report: &Report, results: &HostResults, page: &mut Page) {
+    let names = if results.hosts.is_empty() {
+        vec![""]
+    } else {
+        Vec::from_iter(results.hosts.iter().map(|host| host.as_str()))
+    };
+    let notes = &results.record.story.notes;
+    for host in names {
+        let name = if host.is_empty() { "Docker Engine".to_owned() } else { format!("Docker Engine of {host}") };
+        let mut item = Item::new(engine_id(host), ENGINE, name.clone());
+        item.enter(Millis(0), Look::Running);
+        for HostFact { at, what, .. } in results.record.facts.iter().filter(|it| containers::host(&it.subject) == host)
+        {
+            if *what == What::EngineEnded {
+                item.enter(millis(*at), Look::Down);
+                let act = notes[..notes.partition_point(|note| note.at <= *at)]
+                    .iter()
+                    .rposition(|it| it.container.is_empty());
+                let fact = act.map(|note| FactNumber(report.model.record.facts.len() + note));
+                let until = Millis(page.end.0.max(millis(*at).0 + 1));
+                item.reasons.push(Reason { from: millis(*at), until, fact, lines: vec![format!("{name} is down")] });
+            } else if *what == What::EngineReady {
+                item.enter(millis(*at), Look::Running);
+                item.reasons.iter_mut().for_each(|reason| reason.until = reason.until.min(millis(*at)));
+            }
+        }
+        item.detail = Some(Box::default());
+        let id = ItemId(page.items.len());
+        page.components.push(Group { title: name, item: None, members: vec![id] });
+        page.lanes.push(Lane::of_item(id, &item));
+        page.items.push(item);
     }
 }
 

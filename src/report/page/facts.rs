@@ -12,9 +12,9 @@ use clustersim_simulator::engine::record::{Entry, Record};
 use super::items::Items;
 use super::{FactNumber, Line, Page, Tone};
 use crate::causes::cause;
-use crate::model::{path_name, service_of, spans_days};
+use crate::model::{Model, path_name, service_of, spans_days};
 use crate::origin::Origin;
-use crate::{Report, story};
+use crate::{Report, story, times};
 
 /// No further fact is chosen beyond this number, but the chain of the last one is completed.
 pub const MOST_FACTS: usize = 50_000;
@@ -23,14 +23,16 @@ pub fn number(record: &Record, entry: &Entry) -> FactNumber {
     FactNumber(record.facts.partition_point(|other| other.id < entry.id))
 }
 
-/// `opening` is the fact at which the page opens. Requests before `since` are left out.
-pub fn add(report: &Report, items: &mut Items, opening: Option<FactNumber>, since: Time, page: &mut Page) {
+/// `linked` has the facts to which other parts of the page lead, the most important first. Requests
+/// before `since` are left out.
+pub fn add(report: &Report, items: &mut Items, linked: Vec<FactNumber>, since: Time, page: &mut Page) {
     let (model, record) = (items.model, items.model.record);
     let (wanted, all) = by_importance(report, items, since, page.has_all_pods);
     // The chosen facts have their causes here.
     let mut chosen: Vec<Option<Option<FactNumber>>> = vec![None; record.facts.len()];
     let mut count = 0;
-    for first in opening.into_iter().chain(wanted) {
+    // The notes of Docker hosts are numbered after the facts of the cluster.
+    for first in linked.into_iter().filter(|fact| fact.0 < record.facts.len()).chain(wanted) {
         let mut next = (count < MOST_FACTS).then_some(first);
         while let Some(fact) = next.filter(|fact| chosen[fact.0].is_none()) {
             next = cause(record, &record.facts[fact.0]).map(|it| number(record, it)).filter(|it| *it < fact);
@@ -51,12 +53,14 @@ pub fn add(report: &Report, items: &mut Items, opening: Option<FactNumber>, sinc
             (_, Subject::Object(key)) => Some(items.subjects[position].unwrap_or_else(|| items.object(key))),
             (_, Subject::Actor(_) | Subject::Place(_) | Subject::Run) => items.subjects[position],
         };
-        let mut text = failed_requests(record, entry).unwrap_or_else(|| story::sentence(record, entry));
+        let failure = failed_requests(model, entry).or_else(|| failed_calls(entry));
+        let mut text = failure.unwrap_or_else(|| story::sentence(record, entry));
         if let Some(why) = cause.is_none().then(|| story::own_end(record, entry)).flatten() {
             text = format!("{text}, because {why}");
         }
         let line = Line { at: Some(items.millis(entry.at)), ..Line::new(tone(&entry.fact), text) };
         page.facts.push(FactNumber(position), cause, item, line);
+        page.facts.waits.extend(story::wait_before(record, entry).map(|wait| (FactNumber(position), wait)));
     }
     if count < all {
         let [others, all] = [all - count, all].map(|facts| grouped(facts as u64));
@@ -67,19 +71,40 @@ pub fn add(report: &Report, items: &mut Items, opening: Option<FactNumber>, sinc
     }
 }
 
-/// Names the Service of failed requests, and the call or the blockage behind them.
-fn failed_requests(record: &Record, entry: &Entry) -> Option<String> {
-    let What::Traffic { sent, ok, .. } = entry.fact.what else { return None };
-    if ok >= sent {
-        return None;
+/// Counts all requests to a Service that failed in the second of a fact, as its lane does, and
+/// names the call or the blockage behind those of the fact.
+fn failed_requests(model: &Model, entry: &Entry) -> Option<String> {
+    let What::Traffic { until, sent, ok, .. } = entry.fact.what else { return None };
+    let own = sent.checked_sub(ok).filter(|failed| *failed > 0)?;
+    let service = service_of(model.record, entry)?;
+    let buckets = &model.traffic[model.traffic.binary_search_by_key(&service, |it| it.service).ok()?].buckets;
+    let second = buckets.get(buckets.partition_point(|bucket| bucket.at < until))?;
+    let mut text = format!(
+        "{} to {} failed in the second from {}",
+        count(second.failed() as usize, "request"),
+        path_name(service),
+        times::second(model.record, second.from())
+    );
+    if own < second.failed() {
+        text += &format!(", {own} of them in this way");
     }
-    let service = service_of(record, entry)?;
-    let failed = format!("{} to {} failed", count((sent - ok) as usize, "request"), path_name(service));
     let why = entry
         .fact
         .setback()
         .and_then(|it| it.call().map(ToString::to_string).or(it.blockage().map(ToString::to_string)));
-    Some(why.map_or(failed.clone(), |why| format!("{failed}: {why}")))
+    Some(why.map_or(text.clone(), |why| format!("{text}: {why}")))
+}
+
+fn failed_calls(entry: &Entry) -> Option<String> {
+    let What::Calls(calls) = &entry.fact.what else { return None };
+    let (caller, callee) = (&calls.hop.caller, calls.hop.callee_name());
+    Some(match entry.fact.setback().and_then(|setback| setback.call()) {
+        Some(call) => {
+            let failed = count(calls.sent.saturating_sub(calls.ok) as usize, "call");
+            format!("{failed} of {caller} to {callee} failed: {call}")
+        }
+        None => format!("the calls of {caller} to {callee} took {} ms on average", calls.mean.as_millis()),
+    })
 }
 
 /// The facts to show, the most important first, and the number of all that are not routine.
@@ -92,10 +117,13 @@ fn by_importance(report: &Report, items: &Items, since: Time, has_all_pods: bool
             What::Traffic { .. }
                 | What::TrafficSpan(_)
                 | What::ResponseTimes { .. }
-                | What::Calls(_)
                 | What::EtcdOperations { .. }
                 | What::Committed { .. }
         );
+        // The map of services links the calls that it shows.
+        if matches!(entry.fact.what, What::Calls(_)) {
+            continue;
+        }
         if is_sum && (tone == Tone::Plain || entry.at < since) {
             continue;
         }
@@ -143,6 +171,7 @@ pub fn tone(fact: &Fact) -> Tone {
         | What::JobFinished { succeeded: false, .. } => Tone::Bad,
         What::ContainerExited { code, .. } if *code != 0 => Tone::Bad,
         What::Traffic { sent, ok, .. } | What::EtcdOperations { sent, ok, .. } if ok < sent => Tone::Bad,
+        What::Calls(calls) if calls.ok < calls.sent => Tone::Bad,
         What::NodeReady { status, .. } if status == "True" => Tone::Good,
         What::NodeReady { .. } => Tone::Bad,
         What::Silent { .. }

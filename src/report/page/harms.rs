@@ -1,85 +1,83 @@
-//! The lanes at the top of the timeline, which show when the harms of the headline happened.
+//! Gives the harms of the answer their items and lanes, and their victims the reasons.
 
-use clustersim_analysis::harms::Measure;
+use clustersim_analysis::harms::ETCD;
 use clustersim_analysis::metrics::HarmKind;
-use clustersim_base::{Duration, Order, Set, Time};
+use clustersim_base::Map;
+use clustersim_objects::Reference;
 
-use super::{Detail, Item, ItemId, Lane, Look, Millis, Page};
+use super::{Detail, Item, ItemId, Lane, Line, Look, Millis, Page, Reason, Tone, docker, items};
 use crate::Report;
 use crate::answer::{self, Answer, Harm};
-use crate::model::PodState;
 
-/// The harms of the headline get a lane each: the gravest, and a change that did not finish.
-pub fn add(report: &Report, answer: &Answer, page: &mut Page) {
-    let mut lanes = Vec::new();
-    for harm in answer.harms.first().into_iter().chain(answer::later_blockage(answer)) {
-        let sentence = answer::sentence(report, harm);
-        let mut item = Item::new(format!("harm/{}", lanes.len() + 1), "Harm", sentence.clone());
-        let mut end = Millis(0);
-        for (from, until) in times(report, harm) {
-            let [from, until] = [from, until].map(|at| Millis::between(report.model.start, at.min(report.model.end)));
-            // An instant needs some width, also at the end of the run.
-            let from = Millis(from.0.min(page.end.0.saturating_sub(1)));
-            item.enter(from.max(end), Look::Harm);
-            end = Millis(until.0.max(from.0 + 1)).max(end);
-            item.enter(end, Look::Absent);
+/// The most harms that get an item, and a line in the summary.
+const MOST_HARMS: usize = 20;
+
+/// Adds the reasons of each harm to the item that suffers. `reasons` is in the order of the answer.
+pub fn add_to_victims(answer: &Answer, reasons: &[Vec<Reason>], page: &mut Page) {
+    let ids: Map<String, usize> =
+        page.items.iter().enumerate().map(|(number, item)| (item.id.clone(), number)).collect();
+    for (harm, reasons) in answer.all().zip(reasons) {
+        if let Some(number) = ids.get(&victim(harm)) {
+            page.items[*number].reasons.extend_from_slice(reasons);
         }
-        let cause = answer::cause(report, answer, harm).map(|cause| format!("Cause: {cause}"));
-        let limit = matches!(harm.kind, HarmKind::MissedRuns | HarmKind::LateRuns)
-            .then(|| "The lane marks only the first three runs.".to_owned());
-        item.detail = Some(Box::new(Detail {
-            conclusion: Vec::from_iter([sentence].into_iter().chain(cause).chain(limit)),
-            ..Detail::default()
-        }));
-        lanes.push(Lane::of_item(ItemId(page.items.len()), &item));
+    }
+}
+
+/// The id of the item that suffers.
+fn victim(harm: &Harm) -> String {
+    match &harm.measure.object {
+        Some(key) => Reference::to(key),
+        None if harm.kind == HarmKind::FailedRequests && harm.subject == ETCD => items::CLIENTS_OF_ETCD.to_owned(),
+        None => docker::container_id(&harm.subject),
+    }
+}
+
+/// Adds an item for each of the gravest harms, and returns their lines for the summary. The harms
+/// of the headline get a lane each: the gravest, and a change that did not finish.
+pub fn add(report: &Report, answer: &Answer, reasons: Vec<Vec<Reason>>, page: &mut Page) -> Vec<Line> {
+    let mut lanes = Vec::new();
+    let mut lines = Vec::new();
+    for (number, (harm, reasons)) in answer.all().zip(reasons).enumerate() {
+        let mut of_headline = answer.harms.first().into_iter().chain(answer::later_blockage(answer));
+        let has_lane = of_headline.any(|other| std::ptr::eq(other, harm));
+        if number >= MOST_HARMS && !has_lane {
+            continue;
+        }
+        let id = ItemId(page.items.len());
+        let item = item(report, answer, harm, number, reasons);
+        let tone = if harm.measure.is_dip { Tone::Plain } else { Tone::Bad };
+        let at = item.reasons.first().map(|reason| reason.from);
+        lines.push(Line { at, item: Some(id), ..Line::new(tone, item.name.clone()) });
+        if has_lane {
+            lanes.push(Lane::of_item(id, &item));
+        }
         page.items.push(item);
     }
     page.lanes.splice(..0, lanes);
+    lines
 }
 
-/// The periods of a harm, or the instants of its cases, in order of time.
-fn times(report: &Report, harm: &Harm) -> Vec<(Time, Time)> {
-    let end = report.model.end;
-    let measure = &harm.measure;
-    let span = |part: &Measure, from: Time| (from, if part.lasts { end } else { part.until.unwrap_or(from) });
-    let mut times = of_objects(report, harm);
-    if times.is_empty() {
-        times.extend(measure.periods.iter().filter_map(|period| Some(span(period, period.from?))));
-        times.extend(measure.cases.iter().filter(|(at, _)| *at != Time::NEVER).map(|(at, _)| span(measure, *at)));
+fn item(report: &Report, answer: &Answer, harm: &Harm, number: usize, reasons: Vec<Reason>) -> Item {
+    let sentence = answer::sentence(report, harm);
+    let (kind, look) = if harm.measure.is_dip { ("Dip", Look::Dip) } else { ("Harm", Look::Harm) };
+    let mut item = Item::new(format!("harm/{}", number + 1), kind, sentence.clone());
+    let mut end = Millis(0);
+    for reason in &reasons {
+        item.enter(reason.from.max(end), look);
+        end = reason.until.max(end);
+        item.enter(end, Look::Absent);
     }
-    if times.is_empty() {
-        let (from, until) = span(measure, measure.from.unwrap_or(end));
-        let length = Duration::from_millis((harm.seconds().unwrap_or(0.0) * 1000.0) as u64);
-        times.push((from, until.max(from + length)));
-    }
-    times.order();
-    times
-}
-
-/// The times of the step, the Jobs, the pods or the requests of a harm that is only counted.
-fn of_objects(report: &Report, harm: &Harm) -> Vec<(Time, Time)> {
-    let model = &report.model;
-    let object = harm.measure.object.as_ref();
-    let mut times = Vec::new();
-    if let Some(step) = model.steps.iter().find(|step| Some(step.number) == harm.measure.step) {
-        times.push((step.began, step.ended.unwrap_or(model.end)));
-    } else if let HarmKind::MissedRuns | HarmKind::LateRuns = harm.kind {
-        let missed = model.record.ending.missed_runs.iter().filter(|it| Some(&it.cron_job) == object);
-        times.extend(missed.flat_map(|it| &it.first).map(|at| (*at, *at)));
-    } else if harm.kind == HarmKind::JobSeconds {
-        let jobs = report.jobs.iter().filter(|job| Some(job.cron_job.unwrap_or(job.key)) == object);
-        times.extend(jobs.map(|job| (job.created, job.end.map_or(model.end, |end| end.at))));
-    } else if harm.kind == HarmKind::WaitingPodSeconds {
-        let waiting = Set::from_iter(harm.measure.cases.iter().map(|(_, pod)| pod));
-        for pod in model.pods.iter().filter(|pod| waiting.contains(pod.key)) {
-            times.extend(pod.times_in(model.end, PodState::waits));
-        }
-    } else if let (HarmKind::FailedRequests, Some(hosts)) = (harm.kind, report.docker()) {
-        // The clock of a host begins at zero.
-        let failed = hosts.requests.iter().filter(|it| it.container == *harm.subject).flat_map(|it| &it.failed);
-        times.extend(
-            failed.map(|(at, _)| model.start + at.since(Time::ZERO)).map(|at| (at, at + Duration::from_secs(1))),
-        );
-    }
-    times
+    let cause = answer::cause(report, answer, harm).map(|cause| format!("Cause: {cause}"));
+    let limit = matches!(harm.kind, HarmKind::MissedRuns | HarmKind::LateRuns)
+        .then(|| "The lane marks only the first three runs.".to_owned());
+    let conclusion = Vec::from_iter([sentence].into_iter().chain(cause).chain(limit));
+    let period = |reason: &Reason| Line {
+        at: Some(reason.from),
+        fact: reason.fact,
+        ..Line::new(look.style().tone, reason.lines[0].clone())
+    };
+    let story = reasons.iter().take(MOST_HARMS).map(period).collect();
+    item.detail = Some(Box::new(Detail { conclusion, story, ..Detail::default() }));
+    item.reasons = reasons;
+    item
 }

@@ -21,8 +21,8 @@ macro_rules! files {
 
 const MODULES: &[(&str, &str)] = files! {
     ".js":
-    "answer" "axis" "clock" "dom" "inspector" "keys" "lanes" "layout" "live" "main" "map" "paint" "run" "search"
-    "sentences" "services" "shapes" "state" "tiles" "transport"
+    "address" "answer" "axis" "cases" "clock" "controls" "dom" "inspector" "keys" "lanes" "layout" "live" "main" "map"
+    "paint" "run" "search" "sentences" "services" "shapes" "state" "tiles" "transport"
 };
 
 const STYLES: &[(&str, &str)] = files! { ".css": "base" "layout" "search" "answer" "map" "lanes" "inspector" "phone" };
@@ -33,10 +33,19 @@ impl Page {
     }
 
     pub fn html(&self) -> String {
+        html_of_cases(std::slice::from_ref(self))
+    }
+
+    fn packed(&self) -> String {
         let mut packer = GzEncoder::new(Vec::new(), Compression::new(3));
         let packed = packer.write_all(self.json().as_bytes()).and_then(|()| packer.finish());
-        html(&STANDARD.encode(packed.expect("writing to memory does not fail")), "none")
+        STANDARD.encode(packed.expect("writing to memory does not fail"))
     }
+}
+
+/// One file with several pages. It opens with the first, and rows of its table lead to the others.
+pub fn html_of_cases(pages: &[Page]) -> String {
+    html(&Vec::from_iter(pages.iter().map(Page::packed)).join(" "), "none")
 }
 
 /// The page without data, which it requests from its server.

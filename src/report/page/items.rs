@@ -16,6 +16,11 @@ use crate::story::{Led, Topic};
 /// A run with more pods shows only those to which something happened, and at most so many.
 const MOST_PODS: usize = 10_000;
 
+/// The kind of the items for etcd's members.
+pub const ETCD: &str = "etcd";
+/// The id of the item for the scenario's `etcdClients`.
+pub const CLIENTS_OF_ETCD: &str = "etcd-clients";
+
 pub struct Items<'m, 'r> {
     pub model: &'m Model<'r>,
     /// The nodes come first and the workloads next, both in the order of the model.
@@ -111,6 +116,10 @@ impl<'m, 'r> Items<'m, 'r> {
         all.chunk_by(|a, b| self[*a].kind == self[*b].kind).map(group).collect()
     }
 
+    pub fn add_clients_of_etcd(&mut self) -> ItemId {
+        self.add(Item::new(CLIENTS_OF_ETCD.to_owned(), "Clients", "of etcd".to_owned()), Some(Topic::Etcd))
+    }
+
     fn add(&mut self, item: Item, topic: Option<Topic>) -> ItemId {
         self.all.push(item);
         self.topics.push(topic);
@@ -128,7 +137,7 @@ impl<'m, 'r> Items<'m, 'r> {
     fn process(&mut self, address: Address) -> Option<ItemId> {
         // A member of etcd appears with its first role.
         let (kind, topic, look) = match address {
-            Address::Etcd(_) => ("etcd", Some(Topic::Etcd), Look::Absent),
+            Address::Etcd(_) => (ETCD, Some(Topic::Etcd), Look::Absent),
             Address::Api(_) => ("API server", None, Look::Running),
             Address::Manager(_) => ("Controllers", Some(Topic::Lease(Led::ControllerManager)), Look::Running),
             Address::Scheduler(_) => ("Scheduler", Some(Topic::Lease(Led::Scheduler)), Look::Running),

@@ -17,8 +17,8 @@ const MOST_LANES: usize = 200;
 const FEW: usize = 5;
 const MOST_POINTS: usize = 4_000;
 
-/// Requests before `since` are left out.
-pub fn of_run(report: &Report, items: &Items, since: Time) -> Vec<Lane> {
+/// `clients` is the item of etcd's clients. Requests before `since` are left out.
+pub fn of_run(report: &Report, items: &Items, clients: Option<ItemId>, since: Time) -> Vec<Lane> {
     let model = items.model;
     let mut changes: Vec<ItemId> = items.faults.iter().chain(items.steps.values()).copied().collect();
     changes.order_by_key(|id| items[*id].states.first().map(|(at, _)| *at));
@@ -32,7 +32,9 @@ pub fn of_run(report: &Report, items: &Items, since: Time) -> Vec<Lane> {
         Some(Lane { item: Some(id), ..failures(items, format!("Requests to {}", items[id].name), buckets) })
     });
     lanes.extend(flat(group("Requests", services.len(), &mut of_services)));
-    lanes.extend(report.has_clients().then(|| failures(items, "Clients of etcd".to_owned(), &report.clients.buckets)));
+    if clients.is_some() {
+        lanes.push(Lane { item: clients, ..failures(items, "Clients of etcd".to_owned(), &report.clients.buckets) });
+    }
     lanes.extend(report.fleet.iter().flat_map(|fleet| cost(items, fleet)));
     lanes.extend(workloads(items, &report.answer().all().filter_map(|harm| harm.measure.object.as_ref()).collect()));
     let nodes = (0..model.nodes.len()).map(ItemId).filter(|id| !items[*id].states.is_empty());
@@ -121,7 +123,7 @@ fn workloads(items: &Items, harmed: &SortedSet<&Key>) -> Vec<Lane> {
 }
 
 impl Lane {
-    pub(super) fn of_item(id: ItemId, item: &Item) -> Lane {
+    pub fn of_item(id: ItemId, item: &Item) -> Lane {
         Lane { label: item.name.clone(), item: Some(id), ..Lane::default() }
     }
 

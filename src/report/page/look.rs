@@ -94,6 +94,7 @@ looks! {
     Fault          "fault"             Fault  Bolt;
     Step           "under way"         Busy   Play;
     Harm           "harm"              Bad    Triangle;
+    Dip            "dip"               Warn   Diamond;
 }
 
 impl Serialize for Look {

@@ -7,6 +7,7 @@
 //! | `items`, `states`, `truth` | what exists, what the control plane believes, and what is true |
 //! | `facts` | the facts that fit, with their causes |
 //! | `opening`, `answer`, `advice` | where it opens, the answer with its figures, and the remedies |
+//! | `reasons`, `harms` | the times of each harm with their causes, and the items that show them |
 //! | `lanes` | the timeline |
 //! | `services` | the map of services |
 //! | `details`, `describe` | the story, the events and the description of an item |
@@ -26,6 +27,7 @@ mod items;
 mod lanes;
 mod look;
 mod opening;
+mod reasons;
 mod services;
 mod states;
 mod truth;
@@ -37,8 +39,9 @@ pub use answer::{assumed, tone};
 use clustersim_base::Time;
 use clustersim_objects::Key;
 pub use data::*;
-pub use html::live_html;
-pub use items::fault_id;
+pub use docker::{ENGINE, container_id, engine_id};
+pub use html::{html_of_cases, live_html};
+pub use items::{ETCD, fault_id};
 pub use look::{Look, Tone};
 
 use crate::{Exporter, Report};
@@ -73,19 +76,20 @@ impl Page {
         let own = opening::own_answer(report, interest);
         let answer = own.as_ref().unwrap_or_else(|| report.answer());
         let opening = opening::find(report, answer, interest);
+        let reasons = reasons::all(report, answer);
         if report.has_cluster() {
-            // The notes of Docker hosts are numbered after the facts of the cluster.
-            let of_cluster = opening.map(|(fact, _)| fact).filter(|fact| fact.0 < model.record.facts.len());
-            add_cluster(report, interest, of_cluster, &mut page);
+            let of_reasons = reasons.iter().flatten().filter_map(|reason| reason.fact);
+            let linked = opening.map(|(fact, _)| fact).into_iter().chain(of_reasons).collect();
+            add_cluster(report, interest, linked, &mut page);
         }
         if let Some(results) = report.docker() {
             docker::add(report, results, &mut page);
         }
-        answer::add(report, interest, answer, opening, &mut page);
-        // A what-if begins later, and has a headline and lanes of its own.
-        if interest.since <= model.start {
-            harms::add(report, answer, &mut page);
-        }
+        harms::add_to_victims(answer, &reasons, &mut page);
+        // A what-if begins later, and has a headline, lanes and a summary of its own.
+        let harms =
+            if interest.since <= model.start { harms::add(report, answer, reasons, &mut page) } else { Vec::new() };
+        answer::add(report, interest, answer, opening, harms, &mut page);
         page.table = model.record.advice.as_ref().and_then(advice::table);
         page.fold_quiet_time();
         page
@@ -97,15 +101,20 @@ impl Page {
     }
 }
 
-fn add_cluster(report: &Report, interest: Interest, opening: Option<FactNumber>, page: &mut Page) {
+/// `linked` has the facts that the page must have.
+fn add_cluster(report: &Report, interest: Interest, mut linked: Vec<FactNumber>, page: &mut Page) {
     let mut items = items::Items::new(&report.model, page);
     states::add(&mut items);
     truth::add(&mut items);
-
-    facts::add(report, &mut items, opening, interest.since, page);
-    page.components = items.components();
-    page.lanes = lanes::of_run(report, &items, interest.since);
     services::add(&items, interest, page);
+
+    let states =
+        page.services.iter().flat_map(|service| service.calls.iter().map(|call| &call.states).chain([&service.states]));
+    linked.extend(states.flatten().filter_map(|state| state.3));
+    facts::add(report, &mut items, linked, interest.since, page);
+    page.components = items.components();
+    let clients = report.has_clients().then(|| items.add_clients_of_etcd());
+    page.lanes = lanes::of_run(report, &items, clients, interest.since);
     details::add(&mut items, interest, page);
     page.items = items.all;
 }

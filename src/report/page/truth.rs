@@ -59,7 +59,12 @@ pub fn add(items: &mut Items) {
     for (node, fact) in returns {
         add_return(items, node, pods_of.get(node.0).map_or(&[], Vec::as_slice), FactNumber(fact));
     }
-    for (fault, fact) in model.faults().iter().zip(beginnings).filter(|(fault, _)| fault.end(Time::NEVER) > fault.at) {
+    for (fault, fact) in model
+        .faults()
+        .iter()
+        .zip(beginnings)
+        .filter(|(fault, _)| !fault.variant.is_instant() || fault.until > Some(fault.at))
+    {
         let (text, programs) = loss(fault.variant).unwrap_or((fault.variant.name(), Programs::Continue));
         let truth = |look: Look, text: &str, until: Option<Time>| {
             let until = until.filter(|until| *until <= model.end).map(|until| Millis::between(model.start, until));

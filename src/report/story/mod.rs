@@ -19,6 +19,7 @@ mod narrator;
 mod object;
 mod pulls;
 mod waiting;
+mod waits;
 mod words;
 
 use clustersim_analysis::model::spans_days;
@@ -38,6 +39,7 @@ pub(crate) use conclusion::{World, leaderless, missed_because, never_ran};
 pub use containers::ContainerStories;
 pub(crate) use narrator::Narrator;
 pub(crate) use object::{Led, Topic};
+pub use waits::before as wait_before;
 pub(crate) use words::{object as name_of, who};
 
 /// The facts that a text has shown so far.
@@ -245,7 +247,11 @@ impl Explanation<'_> {
         if let Some(why) = own_end(self.record, entry) {
             text.push_str(&format!("{indent}because {why}\n"));
         }
+        let mut effect = entry;
         for cause in causes(self.record, entry) {
+            if let Some(wait) = wait_before(self.record, std::mem::replace(&mut effect, cause)) {
+                text.push_str(&format!("{indent}after {wait}\n"));
+            }
             let known = !shown.facts.insert(cause.id);
             // A reader finds a fact with a line of its own by its time, and a fact without a cause
             // needs no further explanation.
@@ -269,12 +275,16 @@ impl Explanation<'_> {
     pub fn json(&self) -> String {
         let seconds = |at: Time| at.since(self.record.scenario.start).as_secs_f64();
         let fact = |entry: &Entry, text: String| {
-            serde_json::json!({
+            let mut json = serde_json::json!({
                 "time": seconds(entry.at),
                 "kind": entry.fact.what.kind(),
                 "object": entry.fact.subject.to_string(),
                 "text": text,
-            })
+            });
+            if let Some(wait) = wait_before(self.record, entry) {
+                json["after"] = wait.into();
+            }
+            json
         };
         let whole = |story: &Story, entry: &Entry, words: &str| {
             let mut json = fact(entry, facts::sentence(self.record, &story.topic, entry, words));

@@ -185,7 +185,7 @@ fn cluster(report: &Report, paint: &Paint) -> String {
         if report.has_nodes() { crate::size(report) } else { count(scenario.etcd_members.into(), "etcd member") },
         times::length(report.duration()),
     );
-    let story = story(report);
+    let story = story(report, "see events.csv");
     if !story.has_all_faults && !is_long {
         text.push_str(&paint.lines(YELLOW, &timeline::text(record, None)));
     }
@@ -217,7 +217,8 @@ pub(crate) struct Story {
     has_all_faults: bool,
 }
 
-pub(crate) fn story(report: &Report) -> Story {
+/// `others` says where the reader finds the lines that are left out.
+pub(crate) fn story(report: &Report, others: &str) -> Story {
     let model = &report.model;
     let mut lines = Vec::new();
     store::add(report, &mut lines);
@@ -249,7 +250,7 @@ pub(crate) fn story(report: &Report) -> Story {
     let room = STORY.saturating_sub(lines.len()).max(STORY / 2);
     let has_all_faults =
         timed.len() <= room && model.record.notable_entries().filter(begins_fault).count() == model.faults().len();
-    lines.extend(shortened(timed, room));
+    lines.extend(shortened(timed, room, others));
     requests::add(report, &mut lines);
     let settings =
         report.answer().settings.iter().filter(|it| !deciding::is_told_in_summary(&it.effect)).take(SETTINGS);
@@ -303,7 +304,7 @@ fn without_repetitions(report: &Report, mut lines: Vec<Line>) -> Vec<Line> {
 
 /// Replaces the lines in the middle by one, if there are more than `most`. Grave lines stay as long
 /// as there is room for them.
-fn shortened(lines: Vec<Line>, most: usize) -> Vec<Line> {
+fn shortened(lines: Vec<Line>, most: usize, others: &str) -> Vec<Line> {
     if lines.len() <= most {
         return lines;
     }
@@ -319,7 +320,7 @@ fn shortened(lines: Vec<Line>, most: usize) -> Vec<Line> {
         if may_go(&line) {
             seen += 1;
             if seen == first + 1 {
-                let text = format!("... {} more, see events.csv", grouped(left_out as u64));
+                let text = format!("... {} more, {others}", grouped(left_out as u64));
                 kept.push(Line { at: None, text, grave: false });
             }
             if seen > first && seen <= first + left_out {

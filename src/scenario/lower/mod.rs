@@ -125,6 +125,9 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         cloud: None,
         owner_names: SortedSet::new(),
     };
+    if lowering.refuse_late_faults(scenario) {
+        return Err(lowering.errors);
+    }
     let mut plan = match (&scenario.docker, &scenario.cluster, &scenario.trace) {
         (Some(host), Some(cluster), _) => lowering.both(scenario, host, cluster),
         (Some(host), ..) => {
@@ -526,6 +529,19 @@ impl Lowering<'_> {
         }
         // A trace by itself has a scenario that no user sees.
         (self.source.file.clone(), if crate::names_trace(&self.source.file) { None } else { node.place })
+    }
+
+    /// Reports one error if the duration is too short for several faults. Returns whether it did.
+    fn refuse_late_faults(&mut self, scenario: &Scenario) -> bool {
+        let late = Vec::from_iter(scenario.faults.iter().map(|fault| fault.at.0).filter(|at| *at > self.duration));
+        let (Some(_), [_, _, ..], Some(last)) = (scenario.duration, &late[..], late.iter().max()) else { return false };
+        let end = format_duration(self.duration);
+        let message = format!(
+            "{} faults begin after the end of the run; to leave them out, keep the duration and pass --until {end} to sim run",
+            late.len()
+        );
+        self.error("duration", message, |error| error.expecting(format!("at least {}", format_duration(*last))));
+        true
     }
 
     /// The time of an event. An error if it is after the end of the run.

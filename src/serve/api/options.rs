@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::decode;
 use crate::http::{Failure, Query, Request};
+use crate::page::MANAGER;
 
 /// The longest name of a field manager, in bytes.
 const MAX_MANAGER: usize = 128;
@@ -90,7 +91,9 @@ impl WriteOptions {
         check_dry_run(&dry_run, &mut causes);
         Failure::unless_valid("meta.k8s.io", "DeleteOptions", causes)?;
         let is_dry_run = !dry_run.is_empty();
-        Ok((WriteOptions { manager: product(request), is_dry_run, validation: FieldValidation::Ignore }, options))
+        // A browser sends its own `User-Agent` for the live page.
+        let manager = if request.query.text("fieldManager") == MANAGER { Name::new(MANAGER) } else { product(request) };
+        Ok((WriteOptions { manager, is_dry_run, validation: FieldValidation::Ignore }, options))
     }
 }
 

@@ -24,13 +24,12 @@ use clustersim_containers::docker::api::{self, Connection, Input, Output, Reques
 use clustersim_containers::docker::host::{Act, HostFact, What};
 use clustersim_containers::docker::hosts::on_host;
 use clustersim_containers::docker::state::Health;
-use clustersim_report::page::Page;
 use clustersim_scenario::journal::Entry;
 use clustersim_scenario::loss::{Domain, Loss};
 use clustersim_scenario::units::format_duration;
 use clustersim_simulator::docker::HostsRun;
 use clustersim_simulator::engine::Options;
-use clustersim_simulator::engine::plan::{Ends, OutsideInput, Plan};
+use clustersim_simulator::engine::plan::{OutsideInput, Plan};
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim::Run;
 use serde_json::{Value, json};
@@ -41,7 +40,7 @@ use tokio::task::spawn_local;
 use crate::clock::Activity;
 use crate::http::{self, Failure, Listener, Response};
 use crate::link::Link;
-use crate::page::{self, actions};
+use crate::page;
 use crate::session::{Entrance, FaultStatus, INSTANTS, Session, Simulation, Waiting};
 
 /// The most bytes that wait for a slow reader. Its connection is cut if more arrive.
@@ -163,8 +162,8 @@ pub(crate) fn unrest(run: &HostsRun) -> impl Iterator<Item = String> {
     run.has_transfers().then(|| "an image is being transferred".to_owned()).into_iter().chain(faults).chain(of_hosts)
 }
 
-fn power_loss(host: &Name) -> Value {
-    json!({ "powerLoss": if host.is_empty() { json!({}) } else { json!({ "machines": [host.as_str()] }) } })
+pub(crate) fn power_loss(host: &str) -> Value {
+    json!({ "powerLoss": if host.is_empty() { json!({}) } else { json!({ "machines": [host] }) } })
 }
 
 impl Simulation for HostsRun {
@@ -320,30 +319,6 @@ impl Simulation for HostsRun {
         let mut record = session.run.snapshot();
         record.expectations.retain(|verdict| verdict.reached && !verdict.held);
         record
-    }
-
-    fn add_actions(&self, selected: &str, page: &mut Page) {
-        let (names, now) = (self.names(), HostsRun::now(self));
-        for host in names.iter().take(3) {
-            let of = if host.is_empty() { String::new() } else { format!(" of {host}") };
-            page.actions.push(actions::kill(&format!("Kill the engine{of} for 30 s"), &on_host(host, "engine")));
-            page.actions.push(actions::fault(&format!("Power off the machine{of}"), power_loss(host)));
-        }
-        page.actions.push(actions::fault("Stop the registries", json!({ "registryDown": true })));
-        let is_open = |it: &FaultStatus| it.ends == Ends::WhenUndone && it.until.is_none_or(|until| until > now);
-        page.actions.extend(Simulation::faults(self).iter().any(is_open).then(actions::end_all));
-        if let Some(id) = page.find(selected)
-            && selected.starts_with("container/")
-        {
-            let crash = |label, is_out_of_memory: bool| {
-                actions::fault(
-                    label,
-                    json!({ "containerCrash": { "workload": selected, "oomKilled": is_out_of_memory } }),
-                )
-            };
-            page.items[id.0].detail.get_or_insert_default().actions =
-                vec![crash("Crash", false), crash("Run out of memory", true)];
-        }
     }
 }
 

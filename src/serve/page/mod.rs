@@ -3,21 +3,22 @@
 //! | request | answer |
 //! | --- | --- |
 //! | `GET /sim/page` | the page without any data. Only this route needs no token |
-//! | `GET /sim/page/data?version=N&selected=ID` | the clock, and the page unless it has that version |
+//! | `GET /sim/page/data?version=N&selected=ID` | the clock, and the page unless it has that version. With `fresh=1`, the page is computed anew |
 //! | `GET /sim/page/scenario` | a scenario that repeats the run so far |
 //! | `POST /sim/page/drain?node=NAME` | begins a drain |
 //!
 //! The page polls, and gets the whole run in the format of `report.html`. So a slow page skips
 //! versions, and a rewind needs no special case.
 
-pub(crate) mod actions;
+mod actions;
 
 use std::cell::RefCell;
 
 pub(crate) use actions::MANAGER;
+use clustersim_base::words::span;
 use clustersim_base::{Duration, Name, Time};
 use clustersim_report::Report;
-use clustersim_report::page::{Interest, Page, live_html};
+use clustersim_report::page::{Answer, Interest, Page, Tone, live_html};
 use hyper::header::{HeaderValue, X_FRAME_OPTIONS};
 use serde_json::{Value, json};
 
@@ -38,6 +39,14 @@ const STALE: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub struct Routes {
     latest: RefCell<Option<Computed>>,
+    shown_harm: RefCell<Option<ShownHarm>>,
+}
+
+/// The verdict of the last page that had harm.
+struct ShownHarm {
+    at: Time,
+    label: String,
+    headline: String,
 }
 
 struct Computed {
@@ -95,16 +104,22 @@ impl Routes {
             drains: R::drained_nodes(session),
         };
         let mut latest = self.latest.borrow_mut();
+        if latest.as_ref().is_some_and(|latest| latest.inputs.epoch != inputs.epoch) {
+            self.shown_harm.borrow_mut().take_if(|harm| harm.at >= session.now());
+        }
         let version = latest.as_ref().map_or(1, |latest| latest.version + 1);
         latest.take_if(|latest| {
             let has_rested = |times: u32| wall_now() >= latest.finished + latest.took * times;
             latest.inputs.epoch != inputs.epoch
+                || request.query.flag("fresh")
                 || (latest.inputs != inputs && has_rested(REST))
                 || (session.now() >= latest.at + STALE && has_rested(IDLE_REST))
         });
         let latest = latest.get_or_insert_with(|| {
             let began = wall_now();
-            let json = page(session, &inputs).json();
+            let mut page = page(session, &inputs);
+            self.keep_harm(session.now(), session.plan.start, &mut page.answer);
+            let json = page.json();
             let took = wall_now() - began;
             Computed { version, inputs, at: session.now(), finished: wall_now(), took, json }
         });
@@ -114,6 +129,21 @@ impl Routes {
         let page = if is_news { &latest.json } else { "null" };
         format!(r#"{{"status":{},"version":{},"page":{page}}}"#, control::status(session, None), latest.version)
     }
+
+    /// Harm that is over can be too small for the verdict of the whole run, as a short blockage is.
+    /// The page does not take it back, unless a rewind does.
+    fn keep_harm(&self, now: Time, start: Time, answer: &mut Answer) {
+        let mut shown = self.shown_harm.borrow_mut();
+        if answer.tone == Tone::Bad {
+            let (label, headline) = (answer.label.clone(), answer.headline.clone());
+            *shown = Some(ShownHarm { at: now, label, headline });
+        } else if let Some(ShownHarm { at, label, headline }) = &*shown {
+            answer.lines.insert(0, format!("Now: {}", answer.headline));
+            answer.tone = Tone::Bad;
+            answer.label = format!("{label} earlier");
+            answer.headline = format!("after {}, {headline}", span(at.since(start)));
+        }
+    }
 }
 
 fn page<R: Simulation>(session: &Session<R>, inputs: &Inputs) -> Page {
@@ -121,7 +151,7 @@ fn page<R: Simulation>(session: &Session<R>, inputs: &Inputs) -> Page {
     let mut page = Page::new(&Report::new(&record), Interest { live: Some(&inputs.selected), ..Interest::default() });
     page.answer.lines.extend(session.earlier_failures.iter().take(1).map(|it| format!("Before a rewind, {it}")));
     page.addresses = session.doors.addresses();
-    session.run.add_actions(&inputs.selected, &mut page);
+    actions::add(&session.run, session.plan.start, &inputs.selected, &mut page);
     page
 }
 

@@ -10,7 +10,6 @@ use clustersim_base::{Digest, Duration, Name, Revision, SortedMap, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::api::{Body, Reason, Verb, WatchEvent};
 use clustersim_protocol::wire::{ApiError, ApiResponse};
-use clustersim_report::page::Page;
 use clustersim_scenario::journal::Entry;
 use clustersim_simulator::docker::HostsRun;
 use clustersim_simulator::engine::Options;
@@ -325,16 +324,6 @@ impl Simulation for Run {
         let mut record = session.run.snapshot(MOST_SAMPLES);
         record.unfinished.extend(session.drained_nodes().iter().map(|node| drains::as_step(&session.run, node)));
         record
-    }
-
-    fn add_actions(&self, selected: &str, page: &mut Page) {
-        crate::page::actions::add(self, selected, page);
-        if let Some(hosts) = self.hosts() {
-            // A container has its buttons, and the cluster keeps the bar.
-            let of_cluster = std::mem::take(&mut page.actions);
-            hosts.add_actions(selected, page);
-            page.actions = of_cluster;
-        }
     }
 }
 

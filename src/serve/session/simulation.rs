@@ -6,7 +6,6 @@ use std::path::Path;
 
 use clustersim_base::{Digest, Duration, Name, Time};
 use clustersim_objects::Key;
-use clustersim_report::page::Page;
 use clustersim_scenario::loss::Loss;
 use clustersim_simulator::docker::HostsRun;
 use clustersim_simulator::engine::Options;
@@ -149,7 +148,4 @@ pub(crate) trait Simulation: Sized + 'static {
 
     /// The record so far, for the page.
     fn snapshot(session: &Session<Self>) -> Record;
-
-    /// Adds the buttons of the page, and those of the selected item.
-    fn add_actions(&self, selected: &str, page: &mut Page);
 }

@@ -4,7 +4,7 @@ use clustersim_analysis::model::path_name;
 use clustersim_base::text::printable;
 use clustersim_base::words::{count, listed, some_of};
 use clustersim_base::{SortedMap, SortedSet};
-use clustersim_report::page::{FILE, Figure, Line, Page, Section, Table, TableRow, Tone};
+use clustersim_report::page::{Figure, Line, Page, Section, Table, TableRow, Tone};
 use rayon::prelude::*;
 
 use super::markdown::{self, escaped};
@@ -27,7 +27,7 @@ const MOST_NAMES: usize = 8;
 const FEW_WORKLOADS: usize = 8;
 const MOST_WORKLOADS: usize = 40;
 /// The most cases with a page.
-pub const MOST_PAGES: usize = 12;
+const MOST_PAGES: usize = 12;
 
 const BROKEN: &str = "Broken now";
 const MAYBE_BROKEN: &str = "May be broken now";
@@ -42,11 +42,6 @@ fn section(title: &str, entries: Vec<Vec<String>>, most: usize) -> Vec<String> {
     lines.extend(entries.into_iter().take(most).flatten());
     lines.extend((more > 0).then(|| format!("  and {more} more: --verbose shows all")));
     lines
-}
-
-/// The name of the page with this number.
-pub fn page_file(number: usize) -> String {
-    if number == 0 { FILE.to_owned() } else { format!("case-{number}.html") }
 }
 
 impl TopicResult {
@@ -370,8 +365,8 @@ impl CheckUp {
         of_weaknesses.chain(of_fixes).chain(of_left).collect()
     }
 
-    /// The pages in the order of [`page_file`], each with the answer of its case. A large cluster
-    /// has one. `command` is that of the check-up.
+    /// The pages of the report, each with the answer of its case. A large cluster has one.
+    /// `command` is that of the check-up.
     pub fn pages(&self, command: &str, jobs: usize) -> Result<Vec<(Page, Answer)>, NoAnswer> {
         let first = &self.now.topics[0];
         let mut cases = Vec::new();
@@ -467,7 +462,7 @@ impl CheckUp {
         }
         for (row, case) in rows.iter_mut().zip(self.cases_of_rows()) {
             if case != Some(shown) {
-                row.link = with_pages.iter().position(|it| Some(*it) == case).map(page_file);
+                row.case = with_pages.iter().position(|it| Some(*it) == case);
             }
             // The first page begins with the whole table.
             row.is_shown = case == Some(shown) && shown != with_pages[0];

@@ -61,7 +61,6 @@ fn the_same_seed_gives_the_same_files_and_a_page_for_each_row() {
         [
             "whatif.json",
             "report.html",
-            "case-1.html",
             "fixes/apply.sh",
             "questions/deployment.default.api/deployment.default.api.yaml",
             "questions/deployment.default.api/undo.sh",

@@ -1,12 +1,9 @@
 //! How the boxes and arrows of the map of services do over time.
 
-use clustersim_base::{Duration, SortedMap, SortedSet};
-use clustersim_objects::Key;
-use clustersim_protocol::wire::blockage::Blockage;
-use clustersim_simulator::engine::record::Record;
+use clustersim_analysis::call_states::{Outcome, State};
+use clustersim_base::SortedSet;
 
-use crate::chains::Edge;
-use crate::model::Traffic;
+use crate::model::Model;
 use crate::page::items::Items;
 use crate::page::truth::dead_but_ready;
 use crate::page::{FactNumber, Health, ItemId, Millis, Service, Tone};
@@ -15,10 +12,11 @@ fn at(states: &[Health], time: Millis) -> Option<&Health> {
     states[..states.partition_point(|state| state.0 <= time)].last()
 }
 
-/// Adds a state after all others, unless it says the same as the last.
-fn enter(states: &mut Vec<Health>, state: Health) {
+/// Adds a state after all others, unless it says the same as the last, and has the same origin.
+fn enter(model: &Model, states: &mut Vec<Health>, state: Health) {
+    let origin = |state: &Health| state.3.map(|fact| model.origin(fact.0));
     states.pop_if(|last| last.0 >= state.0);
-    if states.last().is_none_or(|last| (last.1, &last.2) != (state.1, &state.2)) {
+    if states.last().is_none_or(|last| (last.1, &last.2) != (state.1, &state.2) || origin(last) != origin(&state)) {
         states.push(state);
     }
 }
@@ -44,74 +42,38 @@ pub fn of_pods(items: &Items, workload: usize, pods: &[ItemId]) -> Vec<Health> {
             _ if ready < step.wanted => Tone::Warn,
             _ => Tone::Good,
         };
-        let fact = (tone >= Tone::Warn && dead == 0).then_some(FactNumber(step.fact));
-        enter(&mut states, Health(time, tone, format!("{ready} of {} pods ready", step.wanted), fact));
+        let truths = pods.iter().flat_map(|pod| &items[*pod].truths);
+        let stops = truths.filter(|truth| truth.from <= time && truth.until.is_none_or(|until| time < until));
+        let stop = if dead > 0 { stops.map(|truth| truth.fact).max() } else { None };
+        let fact = (tone >= Tone::Warn).then(|| stop.unwrap_or(FactNumber(step.fact)));
+        enter(items.model, &mut states, Health(time, tone, format!("{ready} of {} pods ready", step.wanted), fact));
     }
     states
 }
 
-/// The requests from one time on.
-#[derive(Default)]
-struct Period {
-    sent: u64,
-    failed: u64,
-    /// The first fact that reports a failure.
-    fact: Option<FactNumber>,
-    is_slow: bool,
-    /// Some calls have not found the callee.
-    is_unreached: bool,
-}
-
-fn of_periods(periods: SortedMap<Millis, Period>) -> Vec<Health> {
-    let mut states = Vec::new();
-    for (since, Period { sent, failed, fact, is_slow, is_unreached }) in
-        periods.into_iter().filter(|(_, it)| it.sent > 0)
-    {
-        // Tenths are exact enough, and keep the page small.
-        let (tone, text) = match (failed * 10 + sent / 2) / sent {
-            _ if failed == 0 && is_unreached => (Tone::Plain, "its look-up fails".to_owned()),
-            _ if failed == 0 && is_slow => (Tone::Warn, "responds slowly".to_owned()),
-            _ if failed == 0 => (Tone::Good, "no request fails".to_owned()),
-            _ if failed == sent => (Tone::Bad, "all requests fail".to_owned()),
-            0 => (Tone::Warn, "a few requests fail".to_owned()),
-            tenths @ 1..5 => (Tone::Warn, format!("{tenths}0 % of requests fail")),
-            tenths => (Tone::Bad, format!("{}0 % of requests fail", tenths.min(9))),
+pub fn of_calls(items: &Items, calls: Vec<State>) -> Vec<Health> {
+    let mut states: Vec<Health> = Vec::new();
+    for State { since, outcome, fact } in calls {
+        let (tone, text) = match outcome {
+            Outcome::Served => (Tone::Good, "no request fails".to_owned()),
+            Outcome::Silent => (Tone::Plain, "gets no requests".to_owned()),
+            Outcome::Unreached => (Tone::Plain, "its look-up fails".to_owned()),
+            Outcome::Slow => (Tone::Warn, "responds slowly".to_owned()),
+            Outcome::Failing { failed, sent } if failed == sent => (Tone::Bad, "all requests fail".to_owned()),
+            // Tenths are exact enough, and keep the page small.
+            Outcome::Failing { failed, sent } => match (failed * 10 + sent / 2) / sent {
+                0 => (Tone::Warn, "a few requests fail".to_owned()),
+                tenths @ 1..5 => (Tone::Warn, format!("{tenths}0 % of requests fail")),
+                tenths => (Tone::Bad, format!("{}0 % of requests fail", tenths.min(9))),
+            },
         };
-        enter(&mut states, Health(since, tone, text, fact));
+        enter(items.model, &mut states, Health(items.millis(since), tone, text, fact.map(FactNumber)));
     }
     states
-}
-
-/// Calls count as slow if they take 100 ms, and five times as long as in their fastest period.
-/// A call that fails at its look-up counts only for the arrow `to_dns`.
-pub fn of_calls(items: &Items, edge: &Edge, to_dns: bool) -> Vec<Health> {
-    let fastest = edge.periods.iter().filter(|(_, it)| it.ok > 0).map(|(_, it)| it.mean).min().unwrap_or_default();
-    let slow = (fastest * 5).max(Duration::from_millis(100));
-    let mut periods: SortedMap<Millis, Period> = SortedMap::new();
-    for (fact, calls) in &edge.periods {
-        let period = periods.entry(items.millis(calls.since)).or_default();
-        period.sent += u64::from(calls.sent);
-        if failed_dns(items.model.record, *fact).is_some() != to_dns {
-            period.is_unreached |= !to_dns;
-            continue;
-        }
-        period.failed += u64::from(calls.sent.saturating_sub(calls.ok));
-        period.fact = period.fact.or((calls.ok < calls.sent).then_some(FactNumber(*fact)));
-        period.is_slow |= calls.mean > slow;
-    }
-    of_periods(periods)
-}
-
-pub fn of_requests(items: &Items, traffic: &Traffic) -> Vec<Health> {
-    let periods = traffic.buckets.iter().map(|it| {
-        let (sent, failed) = (it.sent.into(), it.sent.saturating_sub(it.ok).into());
-        (items.millis(it.from()), Period { sent, failed, ..Period::default() })
-    });
-    of_periods(periods.collect())
 }
 
 /// Gives each box the gravest of its own state and of the simulated calls that it gets.
-pub fn add_failed_calls(boxes: &mut [Service]) {
+pub fn add_failed_calls(model: &Model, boxes: &mut [Service]) {
     let mut incoming: Vec<Vec<&[Health]>> = vec![Vec::new(); boxes.len()];
     boxes.iter().flat_map(|it| &it.calls).for_each(|call| incoming[call.to].push(&call.states));
     let merged = |(service, incoming): (&Service, &Vec<&[Health]>)| {
@@ -120,7 +82,7 @@ pub fn add_failed_calls(boxes: &mut [Service]) {
         let mut states = Vec::new();
         for time in times(series()) {
             let gravest = series().filter_map(|it| at(it, time)).max_by_key(|state| state.1);
-            gravest.into_iter().for_each(|it| enter(&mut states, Health(time, it.1, it.2.clone(), it.3)));
+            gravest.into_iter().for_each(|it| enter(model, &mut states, Health(time, it.1, it.2.clone(), it.3)));
         }
         states
     };
@@ -129,7 +91,7 @@ pub fn add_failed_calls(boxes: &mut [Service]) {
 }
 
 /// Marks the boxes and the inferred arrows from which inferred calls lead to a box that is down.
-pub fn add_risks(boxes: &mut [Service]) {
+pub fn add_risks(model: &Model, boxes: &mut [Service]) {
     let own: Vec<Vec<Health>> = boxes.iter().map(|it| it.states.clone()).collect();
     let names: Vec<String> = boxes.iter().map(|it| it.name.clone()).collect();
     let reached: Vec<Vec<usize>> = (0..boxes.len()).map(|from| inferred_from(boxes, from)).collect();
@@ -139,9 +101,9 @@ pub fn add_risks(boxes: &mut [Service]) {
             let down = among.iter().find_map(|it| Some((*it, at(&own[*it], time).filter(|it| it.1 == Tone::Bad)?)));
             match (down, at(otherwise, time)) {
                 (Some((down, state)), own) if own.is_none_or(|it| it.1 < Tone::Bad) => {
-                    enter(&mut states, Health(time, Tone::Warn, format!("may need {}", names[down]), state.3));
+                    enter(model, &mut states, Health(time, Tone::Warn, format!("may need {}", names[down]), state.3));
                 }
-                (_, Some(own)) => enter(&mut states, Health(time, own.1, own.2.clone(), own.3)),
+                (_, Some(own)) => enter(model, &mut states, Health(time, own.1, own.2.clone(), own.3)),
                 (_, None) => {}
             }
         }
@@ -166,10 +128,4 @@ fn inferred_from(boxes: &[Service], from: usize) -> Vec<usize> {
         next += 1;
     }
     reached
-}
-
-/// The DNS Service that has failed the calls of this fact. Deeper calls don't count.
-pub fn failed_dns(record: &Record, fact: usize) -> Option<&Key> {
-    let call = record.facts[fact].fact.setback()?.call().filter(|call| call.hops.len() == 1)?;
-    if let Blockage::Lookup { service, .. } = call.setback.blockage()? { Some(service) } else { None }
 }

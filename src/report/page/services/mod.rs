@@ -3,6 +3,7 @@
 mod health;
 mod layout;
 
+use clustersim_analysis::call_states::{self, Target};
 use clustersim_base::words::grouped;
 use clustersim_base::{Map, Order, SortedMap};
 use clustersim_objects::Kind;
@@ -44,10 +45,11 @@ pub fn add(items: &Items, Interest { inferred, entries, .. }: Interest, page: &m
             Callee::Container(_) => continue,
         };
         let caller = drawing.position(&edge.hop.namespace, &edge.hop.caller);
-        drawing.connect(caller, &callees, edge.hop.is_optional, &health::of_calls(items, edge, false));
-        if let Some(dns) = edge.periods.iter().find_map(|(fact, _)| health::failed_dns(model.record, *fact)) {
+        let states = |target| health::of_calls(items, call_states::of_calls(model, edge, target));
+        drawing.connect(caller, &callees, edge.hop.is_optional, &states(Target::Callee));
+        if let Some(dns) = edge.periods.iter().find_map(|(fact, _)| call_states::failed_dns(model.record, *fact)) {
             let servers = drawing.mark(dns, "DNS");
-            drawing.connect(caller, &servers, false, &health::of_calls(items, edge, true));
+            drawing.connect(caller, &servers, false, &states(Target::Dns));
         }
     }
     for (caller, service) in inferred {
@@ -69,18 +71,23 @@ pub fn add(items: &Items, Interest { inferred, entries, .. }: Interest, page: &m
         if !callees.is_empty() && (inferred.is_empty() || entries.contains(traffic.service)) {
             drawing.mark(traffic.service, "entry");
             let clients = drawing.position("", "clients");
-            drawing.connect(clients, &callees, false, &health::of_requests(items, traffic));
+            drawing.connect(
+                clients,
+                &callees,
+                false,
+                &health::of_calls(items, call_states::of_requests(model, traffic)),
+            );
         }
     }
     let mut boxes = drawing.boxes;
-    health::add_failed_calls(&mut boxes);
+    health::add_failed_calls(model, &mut boxes);
     if boxes.len() > MOST_BOXES {
         let [others, all] = [boxes.len() - MOST_BOXES, boxes.len()].map(|it| grouped(it as u64));
         page.left_out
             .push(format!("{others} of {all} services are not in their map. Those with trouble were chosen first"));
         boxes = most_troubled(boxes);
     }
-    health::add_risks(&mut boxes);
+    health::add_risks(model, &mut boxes);
     layout::arrange(&mut boxes);
     page.services = boxes;
 }

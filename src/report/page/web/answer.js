@@ -1,5 +1,7 @@
 // The verdict with its figures, and the table of a survey, of savings or of advice.
 
+import { showCase } from "sim/cases";
+import { unbroken } from "sim/clock";
 import { h } from "sim/dom";
 import { badge } from "sim/shapes";
 import { run, showAnswer, state, update } from "sim/state";
@@ -13,7 +15,7 @@ export function answer() {
     { onclick: showAnswer, title: "Back to the answer" },
     badge(answer),
     " ",
-    answer.headline,
+    unbroken(answer.headline),
   );
   const numbers = figures.map((it) => h("div.figure", { class: it.tone }, h("b", {}, it.value), " ", it.label));
   return h(
@@ -59,11 +61,11 @@ export function table({ title, columns, rows }) {
  * @param {string} id
  * @param {string[]} columns
  */
-function tableRow({ tone, cells: [[label], main, ...others], details, code, link, isShown }, id, columns) {
+function tableRow({ tone, cells: [[label], main, ...others], details, code, case: page, isShown }, id, columns) {
   const isOpen = Boolean(state.opened[id] ?? isShown);
   const hasDetails = details.length > 0 || code !== "";
   const toggle = () => update({ opened: { ...state.opened, [id]: hasDetails && !isOpen } });
-  const onclick = link && !isShown ? () => location.assign(link) : toggle;
+  const onclick = page !== null && !isShown ? () => showCase(page) : toggle;
   return [
     h(
       "tr",

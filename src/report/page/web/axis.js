@@ -1,6 +1,6 @@
 // The time axis. Positions are fractions of its width, and quiet spans may be folded.
 
-import { duration } from "sim/clock";
+import { countsDays, tick } from "sim/clock";
 import { end, run, state, update } from "sim/state";
 
 /** The width of a fold that would cover the whole span, and the most that all folds take. */
@@ -49,12 +49,12 @@ export class Axis {
    * @param {number} width in pixels
    */
   ticks(width) {
-    const least = TICK_ROOM / width / this.scale / 1000;
+    const least = (countsDays() ? 1.6 * TICK_ROOM : TICK_ROOM) / width / this.scale / 1000;
     const step = 1000 * (STEPS.find((it) => it >= least) ?? Math.ceil(least / 86_400) * 86_400);
     const ticks = [];
     for (const part of this.parts.filter((it) => !it.isFold)) {
       for (let at = Math.ceil(part.from / step) * step; at <= part.until; at += step) {
-        ticks.push({ x: this.position(at) * width, label: step >= 600_000 ? duration(at) : `${at / 1000} s` });
+        ticks.push({ x: this.position(at) * width, label: tick(at, step) });
       }
     }
     return ticks;

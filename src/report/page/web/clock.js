@@ -1,15 +1,39 @@
 // Times as text.
 
+import { run } from "sim/state";
+
 const DAY = 86_400_000;
 
+/** Whether the run is so long that its sentences name days. */
+export const countsDays = () => run.page.end > DAY;
+
 /**
- * Truncated to tenths, as in the sentences: `161.2 s`. After the first day: `day 56 08:05:27`.
+ * As in the sentences: `161.2 s`, or `day 56 08:05:27` in a long run.
  * @param {Millis} at
  */
 export function seconds(at) {
-  if (at <= DAY) return `${(Math.floor(at / 100) / 10).toFixed(1)} s`;
+  if (!countsDays()) return `${(Math.floor(at / 100) / 10).toFixed(1)} s`;
   return `day ${Math.floor(at / DAY)} ${new Date(at % DAY).toISOString().slice(11, 19)}`;
 }
+
+/**
+ * The label of a tick, which is exact.
+ * @param {Millis} at
+ * @param {Millis} step The distance between the ticks.
+ */
+export function tick(at, step) {
+  if (!countsDays()) return step >= 600_000 ? duration(at) : `${at / 1000} s`;
+  const day = `day ${Math.floor(at / DAY)}`;
+  if (step >= DAY) return day;
+  const length = step >= 60_000 ? 5 : step >= 1000 ? 8 : 12;
+  return `${day} ${new Date(at % DAY).toISOString().slice(11, 11 + length)}`;
+}
+
+/**
+ * Keeps each number of seconds in one line with its unit.
+ * @param {string} text
+ */
+export const unbroken = (text) => text.replace(/(\d) s\b/g, "$1\u00a0s");
 
 /** @type {[string, number][]} */
 const UNITS = [

@@ -46,18 +46,27 @@ interface Page {
 }
 
 type Style = { label: string; tone: Tone; shape: Shape };
-type Line = { text: string; tone: Tone; at: Millis | null; fact: FactNumber | null };
+type Line = { text: string; tone: Tone; at: Millis | null; fact: FactNumber | null; item?: ItemId };
 type Table = { title: string; columns: string[]; rows: TableRow[] };
 type TableRow = {
   tone: Tone;
   cells: string[][];
   details: string[];
   code: string;
-  link: string | null;
+  case: number | null;
   isShown: boolean;
 };
 type Truth = { from: Millis; until: Millis | null; look: Look; text: string; fact: FactNumber };
-type Action = { label: string; method: string; path: string; body: string; amount: number | null };
+type Reason = { from: Millis; until: Millis; fact: FactNumber | null; lines: string[] };
+type Action = {
+  label: string;
+  method: string;
+  path: string;
+  body: string;
+  amount: number | null;
+  question: string | null;
+  obstacle: string | null;
+};
 type Group = { title: string; item: ItemId | null; members: ItemId[] };
 type Health = [at: Millis, tone: Tone, text: string, fact: FactNumber | null];
 type Arrow = { to: number; via: number[]; isWeak: boolean; states: Health[] };
@@ -80,6 +89,7 @@ interface Item {
   owner?: ItemId;
   states?: [Millis, Look][];
   truths?: Truth[];
+  reasons?: Reason[];
   places?: [Millis, ItemId | null][];
   loads?: [at: Millis, pods: number, cpu: number, memory: number][];
   detail?: { conclusion: string[]; story: Line[]; events: Line[]; describe: string; note: string; actions: Action[] };
@@ -92,6 +102,7 @@ interface Facts {
   item: (ItemId | null)[];
   tone: Tone[];
   text: string[];
+  waits: [FactNumber, string][];
 }
 
 /** The fields of `GET /sim/v1/status` that the page reads. */

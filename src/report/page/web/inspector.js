@@ -1,10 +1,10 @@
 // The pane about the selection: the causes and effects of a fact, and what is known about an item.
 
+import { countsDays, unbroken } from "sim/clock";
 import { h } from "sim/dom";
-import { actionButton } from "sim/live";
 import { limited, sentence, sentences } from "sim/sentences";
 import { badge } from "sim/shapes";
-import { run, selectedFact, selectedItem, selectItem, state, update } from "sim/state";
+import { run, selectedFact, selectedItem, selectedReason, selectItem, state, update } from "sim/state";
 
 /** @param {string} text */
 const note = (text) => h("p.note", {}, text);
@@ -45,7 +45,7 @@ export function inspector() {
     { "aria-label": "Details", class: tab === "Describe" && "wide" },
     item && heading(item),
     tabs([...panels.keys()], tab, (name) => update({ tab: name })),
-    h("div.panel", { role: "tabpanel", tabindex: -1, after }, panels.get(tab)?.()),
+    h("div.panel", { role: "tabpanel", tabindex: 0, after }, panels.get(tab)?.()),
   );
 }
 
@@ -57,35 +57,48 @@ function heading(item) {
     belief && h("span", {}, truth && "Believed ", badge(belief)),
     truth && h("span", {}, "Really ", badge(truth)),
   ];
-  return h(
-    "header",
-    {},
-    h("h2", {}, h("small", {}, item.kind), " ", item.name),
-    h("div.row", {}, states, related),
-    h("div.row", { key: item.id }, item.detail?.actions.map(actionButton)),
-  );
+  return h("header", {}, h("h2", {}, h("small", {}, item.kind), " ", item.name), h("div.row", {}, states, related));
 }
 
 function why() {
-  const fact = selectedFact();
-  if (!fact) {
-    const latest = run.facts.filter((it) => it.at <= state.at).reverse();
-    return [
-      note("Select a pod, a node or a state change to see its causes."),
-      sentences("Latest state changes", latest),
-    ];
+  const [item, reason, fact] = [selectedItem(), selectedReason(), selectedFact()];
+  const paragraphs = reason?.lines.map((text) => h("p", {}, unbroken(text)));
+  const harm = paragraphs && h("section.conclusion", {}, h("h3", {}, "At this moment"), paragraphs);
+  if (fact) {
+    const isWell = item?.reasons && state.fact === null && !reason;
+    return [harm, isWell && note("It has no harm at this moment. This is its latest change."), ...causes(fact)];
   }
+  if (harm) return [harm, note("This report has no chain of causes for it.")];
+  if (item?.reasons) return [note("It has no harm at this moment."), sentences("Story", item.detail?.story ?? [])];
+  const latest = run.facts.filter((it) => it.at <= state.at).reverse();
+  return [note("Select a pod, a node or a state change to see its causes."), sentences("Latest state changes", latest)];
+}
+
+/** @param {import("sim/run").Fact} fact */
+function causes(fact) {
   const [root, ...links] = run.chain(fact);
   const [nearest, more] = limited(`chain ${fact.fact}`, links.reverse(), 10);
-  const chain = [sentence(root), more && h("li", {}, more), ...nearest.reverse().map(sentence)];
-  const effects = run.effects(fact);
-  // The story of a fault or step has its effects, with similar ones in one line.
-  const ofRoot = ["fault", "busy"].includes(root.tone) ? root.item?.detail?.story : undefined;
-  const later = (ofRoot?.length ? ofRoot : run.effects(root)).filter((line) => (line.at ?? 0) > fact.at);
+  const chain = [sentence(root), more && h("li", {}, more)];
+  for (const link of nearest.reverse()) {
+    const wait = run.waits.get(link.fact);
+    chain.push(wait && h("li.wait", { class: countsDays() && "days" }, wait), sentence(link));
+  }
   return [
     h("section", {}, h("h3", {}, "From cause to effect"), h("ol.chain", { "aria-label": "Causes" }, chain)),
-    sentences("What followed", effects) || sentences("Later, from the same cause", later),
+    sentences("What followed", run.effects(fact)) || sentences("Later, from the same cause", later(root, fact.at)),
   ];
+}
+
+/**
+ * The effects of a fact after a time. The story of a fault or step has them with similar ones in one line.
+ * @param {import("sim/run").Fact} root
+ * @param {Millis} at
+ */
+function later(root, at) {
+  const effects = run.effects(root).filter((fact) => fact.at > at);
+  const numbers = new Set(effects.map((fact) => fact.fact));
+  const told = root.item?.detail?.story.filter((line) => line.fact !== null && numbers.has(line.fact)) ?? [];
+  return told.length > 0 ? told : effects;
 }
 
 /** @param {Item} item */

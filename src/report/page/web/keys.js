@@ -5,7 +5,7 @@ import { h } from "sim/dom";
 import { end, run, seek, selectedFact, selectedItem, selectFact, showAnswer, state, update } from "sim/state";
 import { togglePlay } from "sim/transport";
 
-export const showHelp = () => document.querySelector("dialog")?.showModal();
+export const showHelp = () => document.querySelector(/** @type {"dialog"} */ ("dialog.help"))?.showModal();
 
 /**
  * Keys, their effect, and its function. Of two keys, the first passes -1 and the second 1.
@@ -57,7 +57,10 @@ export function onKey(event) {
   const isTaken =
     target.closest("input:not([type=checkbox]), select, dialog") ||
     (event.key === " " && target.closest("button, input")) ||
-    (event.key.startsWith("Arrow") && target.closest("pre, .table"));
+    (event.key.startsWith("Arrow") && target.closest("pre, .table")) ||
+    (["ArrowUp", "ArrowDown"].includes(event.key) && target.matches(".panel"));
+  // A key that is held down presses a button only once.
+  if (event.repeat && ["Enter", " "].includes(event.key) && !target.closest("input")) return event.preventDefault();
   if (!binding || !run || isTaken || event.ctrlKey || event.metaKey || event.altKey) return;
   event.preventDefault();
   binding[2](event.key === binding[0][0] ? -1 : 1);
@@ -66,7 +69,7 @@ export function onKey(event) {
 export function help() {
   const key = (/** @type {string} */ name) => h("kbd", {}, name.replace("Arrow", "").replace(" ", "Space"));
   return h(
-    "dialog",
+    "dialog.help",
     { "aria-label": "Help" },
     h("h2", {}, "Reading this page"),
     h("p", {}, "States are what the control plane believes. Purple marks what a fault really does, noticed or not."),

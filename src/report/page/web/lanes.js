@@ -7,10 +7,12 @@ import { paint } from "sim/paint";
 import { entryAt } from "sim/run";
 import { limited } from "sim/sentences";
 import { icon } from "sim/shapes";
-import { end, run, seek, selectItem, state, update } from "sim/state";
+import { end, explain, run, seek, selectItem, state, update } from "sim/state";
 
 /** A shorter drag is a click. */
 const LEAST_DRAG = 0.01;
+/** A click this near to a harm means that harm. */
+const NEAR = 0.005;
 const NUMBERS = new Intl.NumberFormat("en", { maximumFractionDigits: 2 });
 
 /**
@@ -78,7 +80,7 @@ function rows(all, axis, above) {
 /** @param {Lane} lane @param {Axis} axis @param {string[]} path @param {boolean} isOpen */
 function row(lane, axis, path, isOpen) {
   const item = run.item(lane.item);
-  const style = item && (run.truth(item, state.at) ?? run.belief(item, state.at));
+  const style = item && run.style(item, state.at);
   const toggle = () => update({ opened: { ...state.opened, [path.join()]: !isOpen } });
   const opener = { "aria-expanded": isOpen, "aria-label": `Lanes of ${lane.label}`, onclick: toggle };
   const values = lane.curves.flatMap(({ label, tone, stroke, points }) => {
@@ -108,6 +110,19 @@ function row(lane, axis, path, isOpen) {
 }
 
 /**
+ * The time of a harm that is just beside a position. A short one is thinner than the pointer.
+ * @param {Item | undefined} item
+ * @param {Axis} axis
+ * @param {number} position
+ */
+function nearestHarm(item, axis, position) {
+  const time = axis.time(position);
+  const times = item?.reasons?.map(({ from, until }) => Math.max(from, Math.min(until - 1, time))) ?? [];
+  const distance = (/** @type {Millis} */ at) => Math.abs(axis.position(at) - position);
+  return times.filter((at) => distance(at) < NEAR).sort((one, other) => distance(one) - distance(other))[0];
+}
+
+/**
  * A click asks why the lane is as it is there, and a drag chooses a span.
  * @param {Lane} lane
  * @param {Axis} axis
@@ -131,8 +146,7 @@ function track(lane, axis) {
       const [left, right, item] = [Math.min(...drag), Math.max(...drag), run.item(lane.item)];
       setDrag(null);
       if (right - left >= LEAST_DRAG) return axis.show(left, right);
-      seek(axis.time(left));
-      if (item) update({ item: item.id, fact: null, tab: "Why" });
+      explain(item, nearestHarm(item, axis, left) ?? axis.time(left));
     },
     onwheel: (/** @type {WheelEvent} */ event) => {
       if (!event.ctrlKey && !event.metaKey) return;

@@ -1,17 +1,17 @@
 // Arranges the panes. On a narrow screen, they become tabs.
 
 import { answer, table } from "sim/answer";
+import { controls } from "sim/controls";
 import { h } from "sim/dom";
 import { inspector, tabs } from "sim/inspector";
 import { help, showHelp } from "sim/keys";
 import { lanes } from "sim/lanes";
-import { liveBar } from "sim/live";
 import { map } from "sim/map";
 import { search } from "sim/search";
 import { hasFailingCalls, services } from "sim/services";
 import { badge, icon } from "sim/shapes";
 import { run, state, update } from "sim/state";
-import { transport } from "sim/transport";
+import { checkbox, transport } from "sim/transport";
 
 export function layout() {
   const dismiss = !state.outage && h("button.tool", { onclick: () => update({ error: "" }) }, "Dismiss");
@@ -23,6 +23,7 @@ export function layout() {
     "div.app",
     { "data-pane": state.pane, class: state.status && "live" },
     header(),
+    state.status && controls(),
     hasTime &&
       h(
         "nav",
@@ -30,14 +31,7 @@ export function layout() {
         tabs(["Details", "Cluster", "Timeline"], state.pane, (pane) => update({ pane })),
       ),
     answer(),
-    state.status && liveBar(),
-    h(
-      "main",
-      {},
-      hasTime &&
-        h("div.stage", {}, cluster(), h("section.pane.timeline", { "aria-label": "Timeline" }, transport(), lanes())),
-      inspector(),
-    ),
+    h("main", {}, hasTime && h("div.stage", {}, cluster(), timeline()), inspector()),
     help(),
     alert,
   );
@@ -60,6 +54,12 @@ function header() {
     h("button.tool", theme, icon({ tone: "plain", shape: "half" })),
     h("button.tool", { "aria-label": "Help", onclick: showHelp }, "?"),
   );
+}
+
+/** The clock of a live page is among its controls. */
+function timeline() {
+  const folds = run.page.quiet.length > 0 && h("div.row.transport", {}, checkbox("Fold quiet time", "folds"));
+  return h("section.pane.timeline", { "aria-label": "Timeline" }, state.status ? folds : transport(), lanes());
 }
 
 function cluster() {

@@ -1,10 +1,15 @@
 // The connection to `sim serve`: follows its run, and sends the user's actions.
 
-import { h } from "sim/dom";
-import { end, load, readFragment, run, showAnswer, state, update } from "sim/state";
+import { readAddress } from "sim/address";
+import { end, load, run, showAnswer, state, update } from "sim/state";
 
-/** Milliseconds between two requests for news, and after one that has failed. */
-const [PERIOD, RETRY] = [100, 3000];
+/** Milliseconds between two requests for news, after one that has failed, and until one is late. */
+const [PERIOD, RETRY, PATIENCE] = [100, 3000, 700];
+
+/** The version of the page that is shown. */
+let version = 0;
+/** The latest request for news. The next one waits for it, so that no old page replaces a newer one. */
+let lastRefresh = Promise.resolve();
 
 /** @param {string} method @param {string} path @param {string} [body] */
 async function request(method, path, body) {
@@ -28,86 +33,80 @@ export function takeToken() {
   history.replaceState(null, "", location.pathname);
 }
 
-/**
- * Polls for ever.
- * @param {number} version That of the page which is shown.
- */
-export async function follow(version = 0) {
+/** Polls for ever. */
+export async function follow() {
+  const alarm = setTimeout(update, PATIENCE, { isLate: true });
+  let pause = PERIOD;
   try {
-    const next = document.hidden ? version : await refresh(version);
-    setTimeout(follow, PERIOD, next);
+    if (!document.hidden) await refresh(false);
   } catch (error) {
     update({ outage: /** @type {Error} */ (error).message });
-    setTimeout(follow, RETRY, 0);
+    version = 0;
+    pause = RETRY;
   }
+  clearTimeout(alarm);
+  if (state.isLate) update({ isLate: false });
+  setTimeout(follow, pause);
 }
 
-/**
- * Returns the version that is shown afterwards.
- * @param {number} known
- */
-async function refresh(known) {
-  const query = new URLSearchParams({ version: String(known), selected: state.item });
+/** @param {boolean} isFresh Whether the server must compute the page anew. */
+function refresh(isFresh) {
+  const next = () => fetchNews(isFresh);
+  lastRefresh = lastRefresh.then(next, next);
+  return lastRefresh;
+}
+
+/** @param {boolean} isFresh */
+async function fetchNews(isFresh) {
+  const query = new URLSearchParams({ version: String(version), selected: state.item, fresh: String(isFresh) });
   /** @type {{ status: Status, version: number, page: Page | null }} */
-  const { status, version, page } = await (await request("GET", `/sim/page/data?${query}`)).json();
+  const news = await (await request("GET", `/sim/page/data?${query}`)).json();
   const before = state.status;
-  if (page) load(page);
-  else if (!run || JSON.stringify(status) === JSON.stringify(before)) return known;
-  update({ status, outage: "" });
-  if (!before) readFragment();
-  else if (before.rewinds !== status.rewinds) showAnswer();
+  if (news.page) {
+    load(news.page);
+    version = news.version;
+  } else if (!run || JSON.stringify(news.status) === JSON.stringify(before)) {
+    return;
+  }
+  update({ status: news.status, outage: "" });
+  if (!before) readAddress();
+  else if (before.rewinds !== news.status.rewinds) showAnswer();
   else if (state.follows) update({ at: end() });
-  return page ? version : known;
 }
 
-/** @param {Error} error */
-const showError = (error) => update({ error: error.message });
+/** @param {unknown} error */
+export const showError = (error) => update({ error: /** @type {Error} */ (error).message });
 
 /**
- * Sends a request that changes the run, and returns to the present.
- * @param {string} method
- * @param {string} path
- * @param {string} body
+ * Sends a request that changes the run, and returns to the present. No other is sent until the page shows its effect.
+ * @param {Action} action
  */
-function send(method, path, body) {
-  return request(method, path, body).then(() => update({ error: "", follows: true, at: end(), span: null }), showError);
+export async function send({ label, method, path, body }) {
+  if (state.task) return;
+  update({ task: label, error: "" });
+  try {
+    await request(method, path, body);
+    update({ follows: true, span: null });
+    await refresh(true);
+  } catch (error) {
+    showError(error);
+  }
+  update({ task: "" });
 }
 
 /**
  * An action of `sim ctl`.
- * @param {string} action
+ * @param {string} label
+ * @param {string} name
+ * @returns {Action}
  */
-export const control = (action, fields = {}) => send("POST", `/sim/v1/${action}`, JSON.stringify(fields));
+export function control(label, name, fields = {}) {
+  const body = JSON.stringify(fields);
+  return { label, method: "POST", path: `/sim/v1/${name}`, body, amount: null, question: null, obstacle: null };
+}
 
-const SAVED = "The file has your manifests with their variables, but no values of Secrets";
-
-async function save() {
+export async function save() {
   const href = URL.createObjectURL(await (await request("GET", "/sim/page/scenario")).blob());
   Object.assign(document.createElement("a"), { href, download: `${run.page.title}-session.json` }).click();
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
-}
-
-/** @param {Action} action */
-export function actionButton({ label, method, path, body, amount }) {
-  const onsubmit = (/** @type {SubmitEvent & { target: HTMLFormElement }} */ event) => {
-    event.preventDefault();
-    const input = event.target.querySelector("input");
-    update({ hasActed: run.pods.length > 0 });
-    send(method, path, input ? body.replace("$amount", String(input.valueAsNumber)) : body);
-  };
-  const input =
-    amount !== null && h("input", { type: "number", min: 0, required: "", value: amount, "aria-label": label });
-  return h("form", { onsubmit, key: label }, input, h("button.tool", {}, label));
-}
-
-export function liveBar() {
-  const { actions } = run.page;
-  const hint = `Try “${actions[0].label}”, then “+1 min” a few times. Each node has buttons, too.`;
-  return h(
-    "section.row.actions",
-    { "aria-label": "Actions" },
-    actions.map(actionButton),
-    !state.hasActed && h("p.hint", {}, hint),
-    h("button.tool.last", { title: SAVED, onclick: () => save().catch(showError) }, "Save as scenario"),
-  );
 }

@@ -32,6 +32,15 @@ export function entryAt(series, at) {
 /** @param {Item} item @param {Millis} at */
 export const truthsAt = (item, at) => item.truths?.filter((it) => it.from <= at && at < (it.until ?? Infinity)) ?? [];
 
+/**
+ * The gravest harm of an item at a time. One that ends with the run still holds at that instant.
+ * @param {Item} item
+ * @param {Millis} at
+ * @param {Millis} end
+ */
+export const reasonAt = (item, at, end) =>
+  item.reasons?.find((it) => it.from <= at && (at < it.until || it.until >= end));
+
 export class Run {
   /** @param {Page} page */
   constructor(page) {
@@ -46,6 +55,7 @@ export class Run {
       this.factsByNumber.set(fact, { fact, at: at[row], tone: tone[row], text: text[row], ...links });
     });
     this.facts = [...this.factsByNumber.values()].sort((one, other) => one.at - other.at);
+    this.waits = new Map(page.facts.waits);
     this.factsByItem = Map.groupBy(this.facts, (fact) => fact.item);
   }
 
@@ -75,6 +85,15 @@ export class Run {
     return all[0] && { ...this.page.looks[all[0].look], label: [...new Set(all.map((it) => it.text))].join(", ") };
   }
 
+  /**
+   * The truth, or else the belief.
+   * @param {Item} item
+   * @param {Millis} at
+   */
+  style(item, at) {
+    return this.truth(item, at) ?? this.belief(item, at);
+  }
+
   /** @param {Item} pod @param {Millis} at */
   nodeOf(pod, at) {
     return this.item(entryAt(pod.places, at)?.[1]);
@@ -86,14 +105,14 @@ export class Run {
   }
 
   /**
-   * The latest fact about an item or a fault of it, or else its first.
+   * The latest fact about an item, or about a fault that holds it.
    * @param {Item} item
    * @param {Millis} at
    */
   factAt(item, at) {
     const own = this.factsOf(item).findLast((fact) => fact.at <= at);
     const fault = this.factsByNumber.get(truthsAt(item, at).at(-1)?.fact ?? null);
-    return fault && fault.fact > (own?.fact ?? -1) ? fault : (own ?? this.factsOf(item).at(0));
+    return fault && fault.fact > (own?.fact ?? -1) ? fault : own;
   }
 
   /**

@@ -1,11 +1,13 @@
-// What all panes share: the run, the instant, the span and the selection. The fragment of the URL holds them.
+// What all panes share: the run, the instant, the span and the selection.
 
-import { Run } from "sim/run";
+import { Run, reasonAt } from "sim/run";
 
 /** @type {Run} */
 export let run;
 
 export const state = {
+  /** The position of the shown page, in a file that has several. */
+  case: 0,
   at: 0,
   /** @type {[Millis, Millis] | null} */
   span: null,
@@ -43,33 +45,42 @@ export const state = {
   status: null,
   /** Whether the instant follows the server's clock. */
   follows: false,
-  hasActed: false,
+  /** What the server is doing for this page, if anything. */
+  task: "",
+  /** Whether the server is late with the next data. */
+  isLate: false,
+  /**
+   * An action that waits for the user's consent.
+   * @type {Action | null}
+   */
+  asked: null,
   /** Why the last action failed. */
   error: "",
   /** Why the page has no data, or old data. */
   outage: "",
 };
 
-let draw = () => {};
-let frame = 0;
-let saving = 0;
+/** @type {(() => void)[]} */
+const listeners = [];
+let isFrameDue = false;
 
-/** @param {() => void} listener */
-export function onChange(listener) {
-  draw = listener;
+/**
+ * Calls a function once in each frame that follows a change of the state.
+ * @param {() => void} listener
+ */
+export function onUpdate(listener) {
+  listeners.push(listener);
 }
 
 /** @param {Partial<typeof state>} change */
 export function update(change = {}) {
   Object.assign(state, change);
-  if (!frame) {
-    frame = requestAnimationFrame(() => {
-      frame = 0;
-      draw();
-    });
-  }
-  // Browsers limit how often the history may change.
-  if (!saving) saving = window.setTimeout(writeFragment, 400);
+  if (isFrameDue) return;
+  isFrameDue = true;
+  requestAnimationFrame(() => {
+    isFrameDue = false;
+    for (const listener of listeners) listener();
+  });
 }
 
 /** @param {Page} page */
@@ -82,11 +93,19 @@ export const end = () => Math.max(run.page.end, Math.floor((state.status?.elapse
 
 export const selectedItem = () => run.itemsById.get(state.item);
 
-/** The chosen fact, or else the one behind the selected item's state or behind the answer. */
-export function selectedFact() {
+/** The harm of the selected item at the instant, unless the user has chosen a fact. */
+export function selectedReason() {
   const item = selectedItem();
-  const { factsByNumber, page } = run;
-  return factsByNumber.get(state.fact) ?? (item ? run.factAt(item, state.at) : factsByNumber.get(page.answer.fact));
+  return item && state.fact === null ? reasonAt(item, state.at, run.page.end) : undefined;
+}
+
+/** The chosen fact, or else the one behind the selected item's state. A live page follows that of its answer. */
+export function selectedFact() {
+  const [item, reason, facts] = [selectedItem(), selectedReason(), run.factsByNumber];
+  if (state.fact !== null) return facts.get(state.fact);
+  if (reason) return facts.get(reason.fact);
+  if (item) return run.factAt(item, state.at);
+  return state.follows ? facts.get(run.page.answer.fact) : undefined;
 }
 
 /** @param {Millis} time */
@@ -103,11 +122,18 @@ export function selectItem(item) {
   update({ item: item.id, fact: null, tab, pane: "Details" });
 }
 
+/**
+ * Shows why an item is as it is at a time. Without an item, it shows what has happened until then.
+ * @param {Item | undefined} item
+ * @param {Millis} at
+ */
+export function explain(item, at) {
+  seek(at);
+  update({ item: item?.id ?? "", fact: null, tab: "Why", isPlaying: false });
+}
+
 /** @param {import("sim/run").Fact} fact */
 export function selectFact(fact) {
-  // The browser's Back returns to the fact before.
-  writeFragment();
-  history.pushState(null, "");
   seek(fact.at);
   update({ item: fact.item?.id ?? "", fact: fact.fact, tab: "Why", pane: "Details", isPlaying: false });
 }
@@ -118,29 +144,4 @@ export function showAnswer() {
   const tab = fact || state.status ? "Why" : "Summary";
   update({ item: fact?.item?.id ?? "", fact: fact?.fact ?? null, tab, span: null, isPlaying: false });
   seek(state.status ? end() : answer.at);
-}
-
-export function readFragment() {
-  const fields = new URLSearchParams(location.hash.slice(1));
-  const [at, fact, from, until] = ["at", "fact", "from", "until"].map((it) =>
-    Number.parseInt(fields.get(it) ?? "", 10),
-  );
-  showAnswer();
-  if (!fields.has("item")) return;
-  if (at >= 0) seek(at);
-  update({
-    item: fields.get("item") ?? "",
-    fact: fact >= 0 ? fact : null,
-    tab: fields.get("tab") ?? "Story",
-    span: from >= 0 && from < until && until <= end() ? [from, until] : null,
-  });
-}
-
-function writeFragment() {
-  saving = 0;
-  const { at, follows, item, fact, tab, span } = state;
-  const all = Object.entries({ at: follows ? null : at, item, fact, tab, from: span?.[0], until: span?.[1] });
-  const fields = all.filter(([, value]) => value !== null && value !== undefined);
-  const fragment = `#${new URLSearchParams(fields.map(([name, value]) => [name, String(value)]))}`;
-  if (run && fragment !== location.hash) history.replaceState(null, "", fragment);
 }

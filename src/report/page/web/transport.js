@@ -1,9 +1,9 @@
 // Play, pause and speed. In a file they move the instant, and on a live page the server's clock.
 
 import { Axis } from "sim/axis";
-import { duration, seconds } from "sim/clock";
+import { countsDays, duration, seconds } from "sim/clock";
 import { h } from "sim/dom";
-import { control } from "sim/live";
+import { control, send } from "sim/live";
 import { icon } from "sim/shapes";
 import { end, run, seek, state, update } from "sim/state";
 
@@ -14,7 +14,7 @@ const FOLD_TIME = 700;
 let frame = 0;
 
 export function togglePlay() {
-  if (state.status) return control(state.status.paused ? "resume" : "pause");
+  if (state.status) return send(state.status.paused ? control("Play", "resume") : control("Pause", "pause"));
   if (state.at >= end()) seek(0);
   update({ isPlaying: !state.isPlaying });
   cancelAnimationFrame(frame);
@@ -38,45 +38,36 @@ export function checkbox(label, field) {
   return h("label.last", {}, h("input", { type: "checkbox", checked: state[field], onchange }), label);
 }
 
-/** @param {string} label @param {() => unknown} onclick */
-const button = (label, onclick) => h("button.tool", { onclick }, label);
-
-function liveButtons() {
-  if (!state.follows) {
-    // The instant of a fact is cut to milliseconds, so a rewind to a fault forgets that fault.
-    return [
-      button("Rewind to here", () => control("rewind", { to: `${state.at}ms` })),
-      button("Back to now", () => seek(end())),
-    ];
-  }
-  return [
-    button("+1 min", () => control("advance", { by: "1m" })),
-    button("Rewind 1 min", () => control("rewind", { by: "1m" })),
-    button("Reset", () => control("reset")),
-  ];
-}
+/**
+ * Whether a click is the second of a double click. That is never a second choice.
+ * @param {MouseEvent} event
+ */
+export const isRepeated = (event) => event.detail > 1;
 
 export function transport() {
   const { status } = state;
   const [isPlaying, speed] = status ? [!status.paused, status.speed] : [state.isPlaying, state.speed];
-  const onchange = (/** @type {{ target: HTMLSelectElement }} */ { target }) =>
-    status ? control("speed", { speed: target.value }) : update({ speed: Number(target.value) });
+  const onchange = (/** @type {{ target: HTMLSelectElement }} */ { target }) => {
+    if (!status) update({ speed: Number(target.value) });
+    else if (state.task) target.value = String(speed);
+    else send(control("Speed", "speed", { speed: target.value }));
+  };
   const options = [...new Set([...SPEEDS, speed])].map((value) =>
     h("option", { value }, value === "max" ? value : `${value}×`),
   );
+  const onclick = (/** @type {MouseEvent} */ event) => isRepeated(event) || togglePlay();
   const symbol = icon({ tone: "plain", shape: isPlaying ? "pause" : "play" });
   return h(
     "div.row.transport",
     {},
-    h("button.tool.play", { "aria-label": isPlaying ? "Pause" : "Play", onclick: togglePlay }, symbol),
+    h("button.tool.play", { "aria-label": isPlaying ? "Pause" : "Play", onclick }, symbol),
     h("select", { "aria-label": "Speed", value: speed, onchange }, options),
     h(
       "span.now",
       {},
       h("b", { role: "timer" }, seconds(state.at)),
-      state.at >= 60_000 && h("small", {}, duration(state.at)),
+      state.at >= 60_000 && !countsDays() && h("small", {}, duration(state.at)),
     ),
-    status && liveButtons(),
-    run.page.quiet.length > 0 && checkbox("Fold quiet time", "folds"),
+    !status && run.page.quiet.length > 0 && checkbox("Fold quiet time", "folds"),
   );
 }
