@@ -10,7 +10,7 @@ use super::program::Program;
 use super::signal::Signal;
 use crate::shell::tools;
 
-/// The release of Docker Engine whose behaviour is simulated. `docs/reference/docker-hosts.md`
+/// The release of Docker Engine whose behaviour is simulated. `docs/reference/docker.md`
 /// lists the differences.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum DockerVersion {
