@@ -3,13 +3,16 @@
 //! The record counts them in periods: a call when it ends, and a request when it is sent. A period
 //! can therefore begin before its trouble, or long after it. A state here begins with its cause.
 
-use clustersim_base::{Duration, SortedMap, Time};
+use std::cell::LazyCell;
+
+use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::blockage::Blockage;
-use clustersim_protocol::wire::calls::{Callee, Calls};
+use clustersim_protocol::wire::calls::Calls;
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::record::Record;
 
+use crate::call_graph::{self, CallGraph};
 use crate::causes::{links, of_delay};
 use crate::chains::Edge;
 use crate::model::{Model, Traffic};
@@ -83,7 +86,9 @@ impl Period {
     }
 }
 
-pub fn of_calls(model: &Model, edge: &Edge, target: Target) -> Vec<State> {
+pub fn of_calls(graph: &CallGraph, edge: &Edge, target: Target) -> Vec<State> {
+    let model = graph.model;
+    let places = LazyCell::new(|| graph.places_behind(edge.hop));
     let answered = edge.periods.iter().filter(|(_, calls)| calls.ok > 0);
     let slow = (answered.map(|(_, calls)| calls.mean).min().unwrap_or_default() * SLOWER).max(SLOW);
     let mut periods: SortedMap<Time, Period> = SortedMap::new();
@@ -102,7 +107,7 @@ pub fn of_calls(model: &Model, edge: &Edge, target: Target) -> Vec<State> {
             (Target::Callee, None) | (Target::Dns, Some(_)) => {}
         }
         if target == Target::Callee && calls.mean > slow {
-            period.slowness = Some(slowed_by(model, calls).unwrap_or(fact));
+            period.slowness = Some(slowed_by(model, calls, &places).unwrap_or(fact));
         }
     }
     states(model, periods)
@@ -131,16 +136,13 @@ pub fn failed_dns(record: &Record, fact: usize) -> Option<&Key> {
     if let Blockage::Lookup { service, .. } = call.setback.blockage()? { Some(service) } else { None }
 }
 
-/// The beginning of the fault that delays these calls, or else of a step or a change of the load
-/// during them.
-fn slowed_by(model: &Model, calls: &Calls) -> Option<usize> {
+/// The beginning of the fault that delays these calls at their callee or at one of the `places`
+/// behind it, or else of a step or a change of the load during them.
+fn slowed_by(model: &Model, calls: &Calls, places: &SortedSet<String>) -> Option<usize> {
     let time = calls.since - calls.mean..=calls.until;
-    let callee = match &calls.hop.callee {
-        Callee::Service(key) => key.name(),
-        Callee::External(name) | Callee::Container(name) => name.as_str(),
-    };
+    let callee = call_graph::name(&calls.hop.callee);
     let fault = of_delay(model.record, time.clone(), &|target| target == callee)
-        .or_else(|| of_delay(model.record, time.clone(), &|_| true));
+        .or_else(|| of_delay(model.record, time.clone(), &|target| places.contains(target)));
     if let Some(fault) = fault {
         return model.fault_facts.get(fault).copied();
     }

@@ -30,6 +30,7 @@
 pub mod availability;
 pub mod batch;
 pub mod buckets;
+pub mod call_graph;
 pub mod call_states;
 pub mod causes;
 pub mod chains;

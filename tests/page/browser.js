@@ -16,11 +16,6 @@ export const program = process.env.SIM ?? join(repository, "target/release/sim")
 const scratch = mkdtempSync(join(tmpdir(), "sim-page-"));
 const browser = await launch();
 
-/** Firefox can't emulate these features. */
-const OWN_MEDIA = process.env.SIM_FIREFOX
-  ? { colorScheme: null, contrast: null, forcedColors: null, reducedMotion: null }
-  : {};
-
 function launch() {
   const { SIM_FIREFOX, SIM_CHROMIUM } = process.env;
   if (SIM_FIREFOX) return firefox.launch({ channel: "moz-firefox", executablePath: SIM_FIREFOX });
@@ -64,7 +59,7 @@ export function report(status, ...words) {
  * @param {import("playwright-core").BrowserContextOptions} options
  */
 export async function visit(address, use, options = {}) {
-  const tab = await browser.newPage({ viewport: { width: 1440, height: 900 }, ...OWN_MEDIA, ...options });
+  const tab = await browser.newPage({ viewport: { width: 1440, height: 900 }, ...options });
   tab.setDefaultTimeout(Number(process.env.SIM_PATIENCE ?? 30_000));
   const own = address.startsWith("file:") ? new URL(".", address).href : `${new URL(address).origin}/`;
   /** @type {string[]} */

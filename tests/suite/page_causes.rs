@@ -192,6 +192,32 @@ fn a_state_of_a_service_begins_and_ends_with_its_cause() {
 }
 
 #[test]
+fn slow_calls_lead_only_to_a_fault_that_can_delay_them() {
+    let faults = r#"faults=[{"at": "1m", "for": "1m", "external": {"host": "ranking.example.com", "latency": "2s"}},
+        {"at": "30s", "for": "2m", "external": {"host": "mail.example.com", "latency": "9s"}}]"#;
+    let hosts = r#"external={"ranking.example.com": {"latency": "20ms"}, "mail.example.com": {"latency": "20ms"}}"#;
+    let page = page(&simulate("slow-callee", 1, &[faults, hosts, "expectations=[]"], Default::default()));
+    let all = states(&page, "trusting", Some("suggestions"));
+    let slow = Vec::from_iter(all.iter().filter(|state| state.2 == "responds slowly"));
+    assert!(!slow.is_empty());
+    for state in slow {
+        assert!(root_text(&page, state.3).contains("ranking.example.com"), "{}", root_text(&page, state.3));
+    }
+}
+
+#[test]
+fn a_live_page_keeps_the_reasons_of_harms_before_the_latest_fault() {
+    let faults = r#"faults=[{"at": "2m", "for": "20s", "powerLoss": {"nodes": ["worker-1"]}},
+        {"at": "8m", "for": "20s", "powerLoss": {"nodes": ["worker-3"]}}]"#;
+    let record = simulate("node-failure", 1, &[faults, "expectations=[]"], Default::default());
+    let page = Page::new(&Report::new(&record), Interest { live: Some(""), ..Interest::default() });
+    for (seconds, node) in [(125, "worker-1"), (490, "worker-3")] {
+        let fact = reason_at(item(&page, "service/web"), seconds).fact;
+        assert!(root_text(&page, fact).contains(node), "{seconds} s: {}", root_text(&page, fact));
+    }
+}
+
+#[test]
 fn a_fact_counts_the_failed_requests_of_its_second_as_the_lane_does() {
     let page = page(&shipped("retry-storm", 1));
     let mut seconds: SortedMap<(&str, u64), f64> = SortedMap::new();

@@ -62,6 +62,9 @@ pub fn add(report: &Report, items: &mut Items, linked: Vec<FactNumber>, since: T
         page.facts.push(FactNumber(position), cause, item, line);
         page.facts.waits.extend(story::wait_before(record, entry).map(|wait| (FactNumber(position), wait)));
     }
+    // `all` does not count calls.
+    let count =
+        page.facts.number.iter().filter(|fact| !matches!(record.facts[fact.0].fact.what, What::Calls(_))).count();
     if count < all {
         let [others, all] = [all - count, all].map(|facts| grouped(facts as u64));
         page.left_out.push(format!(

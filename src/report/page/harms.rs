@@ -3,6 +3,7 @@
 use clustersim_analysis::harms::ETCD;
 use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::Map;
+use clustersim_base::words::grouped;
 use clustersim_objects::Reference;
 
 use super::{Detail, Item, ItemId, Lane, Line, Look, Millis, Page, Reason, Tone, docker, items};
@@ -20,6 +21,13 @@ pub fn add_to_victims(answer: &Answer, reasons: &[Vec<Reason>], page: &mut Page)
         if let Some(number) = ids.get(&victim(harm)) {
             page.items[*number].reasons.extend_from_slice(reasons);
         }
+    }
+    let all = answer.all().count();
+    if reasons.len() < all {
+        let [others, all] = [all - reasons.len(), all].map(|harms| grouped(harms as u64));
+        page.left_out.push(format!(
+            "{others} of {all} harms are not shown at their objects. The gravest were chosen first. summary.json has all"
+        ));
     }
 }
 

@@ -74,18 +74,22 @@ impl Page {
             ..Page::default()
         };
         let own = opening::own_answer(report, interest);
-        let answer = own.as_ref().unwrap_or_else(|| report.answer());
+        let whole = own.as_ref().unwrap_or_else(|| report.answer());
+        let recent = opening::recent_answer(report, interest);
+        let answer = recent.as_ref().unwrap_or(whole);
         let opening = opening::find(report, answer, interest);
         let reasons = reasons::all(report, answer);
+        let with_earlier = recent.is_some().then(|| reasons::all(report, whole));
         if report.has_cluster() {
-            let of_reasons = reasons.iter().flatten().filter_map(|reason| reason.fact);
+            let all = reasons.iter().chain(with_earlier.iter().flatten()).flatten();
+            let of_reasons = all.filter_map(|reason| reason.fact);
             let linked = opening.map(|(fact, _)| fact).into_iter().chain(of_reasons).collect();
             add_cluster(report, interest, linked, &mut page);
         }
         if let Some(results) = report.docker() {
             docker::add(report, results, &mut page);
         }
-        harms::add_to_victims(answer, &reasons, &mut page);
+        harms::add_to_victims(whole, with_earlier.as_ref().unwrap_or(&reasons), &mut page);
         // A what-if begins later, and has a headline, lanes and a summary of its own.
         let harms =
             if interest.since <= model.start { harms::add(report, answer, reasons, &mut page) } else { Vec::new() };

@@ -9,19 +9,18 @@ use crate::answer::{Answer, Scope};
 /// Failed requests count from the beginning of their second.
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The answer that a page shows, unless it is that of the whole run. A live page prefers the harms
-/// since the latest fault.
+/// The answer about all the time that interests the reader, unless it is that of the whole run.
 pub fn own_answer(report: &Report, interest: Interest) -> Option<Answer> {
     let scope = Scope { since: interest.since, is_live: interest.live.is_some() };
-    let latest = if scope.is_live { report.model.faults().last() } else { None };
-    if let Some(fault) = latest {
-        let mut recent = Answer::new(report, Scope { since: fault.at, ..scope });
-        recent.harms.order_by_key(|harm| harm.measure.from.is_some_and(|from| from + SECOND < fault.at));
-        if !recent.harms.is_empty() {
-            return Some(recent);
-        }
-    }
     (scope != Scope::default()).then(|| Answer::new(report, scope))
+}
+
+/// A live page leads with the harms since the latest fault, if there are any.
+pub fn recent_answer(report: &Report, interest: Interest) -> Option<Answer> {
+    let fault = report.model.faults().last().filter(|_| interest.live.is_some())?;
+    let mut recent = Answer::new(report, Scope { since: fault.at, is_live: true });
+    recent.harms.order_by_key(|harm| harm.measure.from.is_some_and(|from| from + SECOND < fault.at));
+    (!recent.harms.is_empty()).then_some(recent)
 }
 
 /// The fact of the gravest harm that interests the reader, and a time at which the map shows it.

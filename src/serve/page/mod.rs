@@ -3,7 +3,7 @@
 //! | request | answer |
 //! | --- | --- |
 //! | `GET /sim/page` | the page without any data. Only this route needs no token |
-//! | `GET /sim/page/data?version=N&selected=ID` | the clock, and the page unless it has that version. With `fresh=1`, the page is computed anew |
+//! | `GET /sim/page/data?version=N&selected=ID` | the clock, and the page unless it has that version. With `fresh=true`, the page is computed anew |
 //! | `GET /sim/page/scenario` | a scenario that repeats the run so far |
 //! | `POST /sim/page/drain?node=NAME` | begins a drain |
 //!

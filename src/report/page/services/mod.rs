@@ -3,12 +3,11 @@
 mod health;
 mod layout;
 
+use clustersim_analysis::call_graph::CallGraph;
 use clustersim_analysis::call_states::{self, Target};
 use clustersim_base::words::grouped;
-use clustersim_base::{Map, Order, SortedMap};
-use clustersim_objects::Kind;
-use clustersim_objects::service::selects;
-use clustersim_objects::{Key, Object};
+use clustersim_base::{Map, Order};
+use clustersim_objects::Key;
 use clustersim_protocol::wire::calls::Callee;
 
 use super::Interest;
@@ -25,9 +24,7 @@ struct Drawing<'a, 'm, 'r> {
     boxes: Vec<Service>,
     /// The position of each box by its namespace and name. Hosts outside have no namespace.
     positions: Map<(String, String), usize>,
-    /// The numbers of the model's workloads by their namespaces and names.
-    workloads: SortedMap<(&'r str, &'r str), usize>,
-    objects: Map<Key, &'r Object>,
+    graph: &'a CallGraph<'a, 'r>,
     pods: Map<ItemId, Vec<ItemId>>,
 }
 
@@ -37,7 +34,8 @@ pub fn add(items: &Items, Interest { inferred, entries, .. }: Interest, page: &m
     if edges.is_empty() && inferred.is_empty() {
         return;
     }
-    let mut drawing = Drawing::new(items);
+    let graph = CallGraph::new(model, &edges);
+    let mut drawing = Drawing::new(items, &graph);
     for edge in &edges {
         let callees = match &edge.hop.callee {
             Callee::Service(key) => drawing.servers(key),
@@ -45,7 +43,7 @@ pub fn add(items: &Items, Interest { inferred, entries, .. }: Interest, page: &m
             Callee::Container(_) => continue,
         };
         let caller = drawing.position(&edge.hop.namespace, &edge.hop.caller);
-        let states = |target| health::of_calls(items, call_states::of_calls(model, edge, target));
+        let states = |target| health::of_calls(items, call_states::of_calls(&graph, edge, target));
         drawing.connect(caller, &callees, edge.hop.is_optional, &states(Target::Callee));
         if let Some(dns) = edge.periods.iter().find_map(|(fact, _)| call_states::failed_dns(model.record, *fact)) {
             let servers = drawing.mark(dns, "DNS");
@@ -56,8 +54,7 @@ pub fn add(items: &Items, Interest { inferred, entries, .. }: Interest, page: &m
         let (caller, callees) = (drawing.position(caller.namespace(), caller.name()), drawing.servers(service));
         drawing.connect(caller, &callees, true, &[]);
     }
-    let dns = Key::new(Kind::Service, "kube-system", "kube-dns");
-    if drawing.objects.contains_key(&dns) {
+    if let Some(dns) = graph.dns() {
         drawing.mark(&dns, "DNS");
     }
     for entry in entries {
@@ -65,7 +62,7 @@ pub fn add(items: &Items, Interest { inferred, entries, .. }: Interest, page: &m
     }
     // A Service that nothing else calls and that calls nothing would only fill the map.
     for traffic in &model.traffic {
-        let names = drawing.names_of_servers(traffic.service);
+        let names = graph.servers(traffic.service);
         let callees = names.iter().filter_map(|name| drawing.positions.get(name).copied());
         let callees: Vec<usize> = callees.collect();
         if !callees.is_empty() && (inferred.is_empty() || entries.contains(traffic.service)) {
@@ -93,23 +90,19 @@ pub fn add(items: &Items, Interest { inferred, entries, .. }: Interest, page: &m
 }
 
 impl<'a, 'm, 'r> Drawing<'a, 'm, 'r> {
-    fn new(items: &'a Items<'m, 'r>) -> Self {
-        let model = items.model;
-        let workloads =
-            model.workloads.iter().enumerate().map(|(number, it)| ((it.key.namespace(), it.key.name()), number));
-        let objects = model.record.objects.iter().map(|object| (object.0.key(), &*object.0)).collect();
+    fn new(items: &'a Items<'m, 'r>, graph: &'a CallGraph<'a, 'r>) -> Self {
         let mut pods: Map<ItemId, Vec<ItemId>> = Map::default();
         for (pod, owner) in items.all.iter().enumerate().filter_map(|(pod, item)| Some((ItemId(pod), item.owner?))) {
             pods.entry(owner).or_default().push(pod);
         }
-        Drawing { items, boxes: Vec::new(), positions: Map::default(), workloads: workloads.collect(), objects, pods }
+        Drawing { items, boxes: Vec::new(), positions: Map::default(), graph, pods }
     }
 
     /// Finds or adds a box.
     fn position(&mut self, namespace: &str, name: &str) -> usize {
         let position = *self.positions.entry((namespace.to_owned(), name.to_owned())).or_insert(self.boxes.len());
         if position == self.boxes.len() {
-            let workload = self.workloads.get(&(namespace, name)).copied();
+            let workload = self.graph.workload(namespace, name);
             let item = workload.map(|number| self.items.workload(number));
             let pods = item.and_then(|item| self.pods.get(&item)).map_or(&[][..], Vec::as_slice);
             let states = workload.map_or_else(Vec::new, |number| health::of_pods(self.items, number, pods));
@@ -119,21 +112,8 @@ impl<'a, 'm, 'r> Drawing<'a, 'm, 'r> {
         position
     }
 
-    /// The namespaces and names of the workloads behind a Service, or else its own.
-    fn names_of_servers(&self, key: &Key) -> Vec<(String, String)> {
-        let selector = self.objects.get(key).and_then(|it| it.as_service()).map(|it| &it.spec.selector);
-        let is_selected = |number: usize| {
-            let labels = self.objects.get(self.items.model.workloads[number].key).and_then(|it| it.pod_labels());
-            selector.zip(labels).is_some_and(|(selector, labels)| selects(selector, labels))
-        };
-        let neighbours = self.workloads.range((key.namespace(), "")..).take_while(|(it, _)| it.0 == key.namespace());
-        let mut names: Vec<&str> = neighbours.filter(|(_, number)| is_selected(**number)).map(|(it, _)| it.1).collect();
-        names.extend(names.is_empty().then_some(key.name()));
-        names.into_iter().map(|name| (key.namespace().to_owned(), name.to_owned())).collect()
-    }
-
     fn servers(&mut self, service: &Key) -> Vec<usize> {
-        self.names_of_servers(service).iter().map(|(namespace, name)| self.position(namespace, name)).collect()
+        self.graph.servers(service).iter().map(|(namespace, name)| self.position(namespace, name)).collect()
     }
 
     /// Gives the servers of a Service a role, and returns them.

@@ -72,7 +72,9 @@ function ofSelection() {
   const item = selectedItem();
   const actions = item?.detail?.actions ?? [];
   if (!item || actions.length === 0) {
-    const hint = `Try “${run.page.actions[0].label}”, then “+1 min” a few times. Select an object to get its buttons.`;
+    const first = run.page.actions.find((action) => !action.obstacle);
+    const start = first ? `Try “${first.label}”, then “+1 min” a few times. ` : "";
+    const hint = `${start}Select an object to get its buttons.`;
     return h("div.row.selection", {}, h("p.hint", {}, hint));
   }
   const name = h("span.subject", {}, h("small", {}, item.kind), " ", item.name);
