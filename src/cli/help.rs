@@ -38,9 +38,8 @@ fn text(command: &Command) -> String {
     }
     let is_listed = |it: &&Arg| !it.is_hide_set() && !["help", "version"].contains(&it.get_id().as_str());
     let mut options = Vec::from_iter(command.get_arguments().filter(is_listed));
-    // The questions of `sim whatif` matter more than its settings.
-    options
-        .order_by_key(|it| (!it.is_positional(), it.get_id() != "context", it.get_help_heading() != Some("Changes")));
+    // `--context` stands for the first argument.
+    options.order_by_key(|it| (!it.is_positional(), it.get_id() != "context"));
     let mut left = &options[..];
     while let [option, others @ ..] = left {
         let short = option.get_short().map(|letter| format!("-{letter}, ")).unwrap_or_default();

@@ -52,6 +52,8 @@ pub struct Field {
     pub name: String,
     /// Its type in words. `None` for a value.
     pub kind: Option<String>,
+    /// The name of its type in the schema, or of the type of its items.
+    pub type_name: Option<String>,
     pub is_required: bool,
     pub meaning: String,
 }
@@ -97,7 +99,7 @@ fn meaning(root: &Value, field: &str) -> Result<String, InputError> {
     for line in wrapped(description.unwrap_or_default(), 96) {
         writeln!(text, "  {line}").expect("text takes text");
     }
-    for Field { name, kind, is_required, meaning } in fields(root, inside(root, schema)) {
+    for Field { name, kind, is_required, meaning, .. } in fields(root, inside(root, schema)) {
         let kind = kind.as_deref().unwrap_or("value");
         let must = if is_required { ", required" } else { "" };
         write!(text, "\n  {name} ({kind}{must})\n").expect("text takes text");
@@ -154,12 +156,14 @@ fn fields(root: &Value, schema: &Value) -> Vec<Field> {
             .is_some_and(|names| names.iter().any(|required| required.as_str() == Some(name)))
     };
     let mut found = Vec::new();
-    let mut add = |name: &str, kind, is_required, meaning: &str| {
-        found.push(Field { name: name.to_owned(), kind, is_required, meaning: meaning.to_owned() });
+    let mut add = |name: &str, own: Option<&Value>, is_required, meaning: &str| {
+        let kind = own.map(|schema| type_of(root, schema));
+        let type_name = own.and_then(|schema| name_of(root, inside(root, schema)));
+        found.push(Field { name: name.to_owned(), kind, type_name, is_required, meaning: meaning.to_owned() });
     };
     for (name, property) in schema.get("properties").and_then(Value::as_object).into_iter().flatten() {
         let meaning = text_of(property).or(text_of(resolved(root, property))).unwrap_or_default();
-        add(name, Some(type_of(root, property)), required(name), meaning);
+        add(name, Some(property), required(name), meaning);
     }
     for variant in choices(schema) {
         let meaning = text_of(variant).unwrap_or_default();
@@ -167,10 +171,16 @@ fn fields(root: &Value, schema: &Value) -> Vec<Field> {
             add(name, None, false, meaning);
         }
         for (name, property) in variant.get("properties").and_then(Value::as_object).into_iter().flatten() {
-            add(name, Some(type_of(root, property)), false, meaning);
+            add(name, Some(property), false, meaning);
         }
     }
     found
+}
+
+/// The name of a schema that is one of the definitions in `root`.
+fn name_of(root: &Value, schema: &Value) -> Option<String> {
+    let mut definitions = root["$defs"].as_object()?.iter();
+    definitions.find(|(_, definition)| std::ptr::eq(*definition, schema)).map(|(name, _)| name.clone())
 }
 
 /// The names of the variants of an enumeration.

@@ -3,6 +3,7 @@
 mod changes;
 mod check_up;
 mod files;
+mod headings;
 mod manifests;
 mod rendering;
 mod savings;
@@ -106,112 +107,115 @@ pub struct Whatif {
     /// its objects of Flux and Argo CD point to is rendered, too.
     #[arg(requires = "since")]
     path: Option<String>,
+    #[command(flatten)]
+    changes: Changes,
+    #[command(flatten, next_help_heading = headings::MANIFESTS)]
+    rendering: rendering::RenderFlags,
     /// Read the live cluster of this context with your kubectl. It only lists, and no Secrets.
     #[arg(long, value_name = "NAME", value_parser = super::input::live::context, conflicts_with_all = ["path", "nodes"])]
+    #[arg(help_heading = headings::CLUSTER)]
     context: Option<String>,
     /// Apply these manifests in both runs first, so that the change is not blamed for drift.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = headings::MANIFESTS)]
     base: Option<String>,
     /// Also read the subfolders of folders with manifests.
-    #[arg(long, short = 'R')]
+    #[arg(long, short = 'R', help_heading = headings::CLUSTER)]
     recursive: bool,
     /// The namespace of manifests and objects that name none, as with kubectl and Helm.
-    #[arg(long, short = 'n', value_name = "NAME", value_parser = namespace)]
+    #[arg(long, short = 'n', value_name = "NAME", value_parser = namespace, help_heading = headings::CLUSTER)]
     namespace: Option<String>,
     /// Every kind was exported: the cluster has no objects of kinds that the dump lacks.
-    #[arg(long)]
+    #[arg(long, help_heading = headings::CLUSTER)]
     complete: bool,
     /// With --each: what happens to each node or zone. Default: nodes are drained, zones are lost.
-    #[arg(long, value_name = "HOW", requires = "each")]
+    #[arg(long, value_name = "HOW", requires = "each", help_heading = headings::WEAK_POINTS)]
     by: Option<By>,
     /// Let drains delete pods without a controller, as `kubectl drain --force` does.
-    #[arg(long)]
+    #[arg(long, help_heading = headings::NODES)]
     drain_force: bool,
     /// How many nodes are replaced at the same time. With 0, the old node goes first. Default: 1.
-    #[arg(long, value_name = "N", requires = "replace_nodes")]
+    #[arg(long, value_name = "N", requires = "replace_nodes", help_heading = headings::NODES)]
     surge: Option<u64>,
     /// The time from the order of a new node until it starts. Default: 1m.
-    #[arg(long, value_name = "T", value_parser = |text: &str| time(text, 0))]
+    #[arg(long, value_name = "T", value_parser = |text: &str| time(text, 0), help_heading = headings::NODES)]
     provisioning_delay: Option<Duration>,
     /// The resources of new nodes: cpu=8,memory=32Gi. Without --add-nodes and --replace-nodes,
     /// those of the nodes for plain manifests.
-    #[arg(long, value_name = "RESOURCES", value_parser = node_size)]
+    #[arg(long, value_name = "RESOURCES", value_parser = node_size, help_heading = headings::CLUSTER)]
     node_size: Option<serde_json::Value>,
     /// The number of nodes for plain manifests, in the zones a, b and c. Default: 3, or as many
     /// as the manifests need. For a change of workloads, the nodes grow until the pods fit, unless
     /// --node-size is given.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    #[arg(help_heading = headings::CLUSTER)]
     nodes: Option<u64>,
     /// The most virtual time from the first change on. Runs end earlier once they are steady.
     /// Default: 30m, or 2h with a node autoscaler.
-    #[arg(long, value_name = "T", value_parser = |text: &str| time(text, 1))]
+    #[arg(long, value_name = "T", value_parser = |text: &str| time(text, 1), help_heading = headings::RUNS)]
     until: Option<Duration>,
     /// Simulate every heartbeat and request, the run without the change even if the cluster is
     /// idle, and each node of --each by itself. This is slower, and gives the same verdict.
-    #[arg(long)]
+    #[arg(long, help_heading = headings::RUNS)]
     exact: bool,
     /// With --savings: what requests get on top of the measured usage. Default: 30%.
     #[arg(long, value_name = "PERCENT", requires = "savings", conflicts_with_all = savings::OTHER_CHANGES, value_parser = savings::margin)]
+    #[arg(help_heading = headings::COST)]
     margin: Option<u64>,
     /// The share of a Service's requests that may fail in any minute. One request always may.
-    #[arg(long, value_name = "PERCENT", default_value = "0.1%", value_parser = share)]
+    #[arg(long, value_name = "PERCENT", default_value = "0.1%", value_parser = share, help_heading = headings::PASSING)]
     max_failed: f64,
     /// The seeds of the runs: 0..5 means 0 to 4. Default: five seeds, from that of the scenario on.
     /// With --each, fewer for more than 20 questions. With --savings: three, or one above 20 nodes.
     /// For the check-up: one.
-    #[arg(long, value_name = "A..B")]
+    #[arg(long, value_name = "A..B", help_heading = headings::RUNS)]
     seeds: Option<String>,
     /// Run with this seed only.
-    #[arg(long, value_name = "N", value_parser = whole, conflicts_with = "seeds")]
+    #[arg(long, value_name = "N", value_parser = whole, conflicts_with = "seeds", help_heading = headings::RUNS)]
     seed: Option<u64>,
     /// Change a field of the scenario in both runs, as with `sim run`. Can be repeated.
-    #[arg(long, value_name = "PATH=VALUE")]
+    #[arg(long, value_name = "PATH=VALUE", help_heading = headings::CLUSTER)]
     set: Vec<String>,
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = headings::CLUSTER)]
     graph: super::graph::GraphFiles,
     #[command(flatten)]
     kinds: super::input::custom_kinds::KindFiles,
     /// Exit with status 0 if the verdict is unsure.
-    #[arg(long)]
+    #[arg(long, help_heading = headings::PASSING)]
     allow_unsure: bool,
     /// Accept a finding by its name, RISK:KIND/NAMESPACE/NAME, or all about a kind with RISK:KIND.
     /// After the risk, * matches anything. The output has the names. Can be repeated.
-    #[arg(long, value_name = "NAME", value_parser = Acceptance::parse)]
+    #[arg(long, value_name = "NAME", value_parser = Acceptance::parse, help_heading = headings::PASSING)]
     accept: Vec<Acceptance>,
     /// Accept the findings in this YAML file: a list `accepted`, each with a `name` and a `reason`.
     /// Entries that match nothing are reported. Can be repeated.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = headings::PASSING)]
     accept_file: Vec<String>,
     /// The deploying tool deletes the objects that only the old manifests have. Without this or
     /// --no-prune, each such object makes the verdict unsure, unless Helm manages it.
-    #[arg(long)]
+    #[arg(long, help_heading = headings::MANIFESTS)]
     prune: bool,
     /// The deploying tool leaves these objects in the cluster.
-    #[arg(long, conflicts_with = "prune")]
+    #[arg(long, conflicts_with = "prune", help_heading = headings::MANIFESTS)]
     no_prune: bool,
     /// Print JSON instead of text.
-    #[arg(long)]
+    #[arg(long, help_heading = headings::OUTPUT)]
     json: bool,
     /// Print lists in full.
-    #[arg(long, short)]
+    #[arg(long, short, help_heading = headings::OUTPUT)]
     verbose: bool,
     /// Append a report in Markdown to this file.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = headings::OUTPUT)]
     markdown: Option<PathBuf>,
     /// The folder for report.html, whatif.png, whatif.json and graph.yaml. Default:
     /// output/NAME-whatif, or output/NAME-check-up.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = headings::OUTPUT)]
     out: Option<PathBuf>,
     /// Write no picture, and no report.html.
-    #[arg(long)]
+    #[arg(long, help_heading = headings::OUTPUT)]
     no_plots: bool,
     /// Write no folder.
-    #[arg(long, conflicts_with = "out")]
+    #[arg(long, conflicts_with = "out", help_heading = headings::OUTPUT)]
     no_output: bool,
-    #[command(flatten)]
-    changes: Changes,
-    #[command(flatten)]
-    rendering: rendering::RenderFlags,
 }
 
 type Prepared = (Experiment, Seeds);

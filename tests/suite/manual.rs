@@ -31,6 +31,10 @@ fn pages() -> Vec<(PathBuf, String)> {
     paths.into_iter().map(|path| (path.clone(), page(&path.to_string_lossy()))).collect()
 }
 
+fn pages_with_links() -> Vec<(PathBuf, String)> {
+    pages().into_iter().chain(["CHANGELOG.md", "examples/README.md"].map(|path| (path.into(), page(path)))).collect()
+}
+
 fn page(path: &str) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
@@ -69,7 +73,7 @@ fn an_index_lists_every_page() {
 
 #[test]
 fn links_lead_to_files() {
-    for (path, text) in pages().into_iter().chain([("CHANGELOG.md".into(), page("CHANGELOG.md"))]) {
+    for (path, text) in pages_with_links() {
         let folder = path.parent().expect("a page is in a folder");
         for link in text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next()) {
             let outside = link.is_empty() || link.starts_with("http");
@@ -78,19 +82,22 @@ fn links_lead_to_files() {
     }
 }
 
+/// The fragment with which a link leads to a heading.
+fn anchor(heading: &str) -> String {
+    let words = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+    words.replace(|letter: char| !letter.is_alphanumeric() && !"-_".contains(letter), "")
+}
+
 #[test]
-fn links_lead_to_headings() {
-    let anchor = |heading: &str| {
-        let words = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-        words.replace(|letter: char| !letter.is_alphanumeric() && !"-_".contains(letter), "")
-    };
-    for (path, text) in pages() {
+fn links_lead_to_exactly_one_heading() {
+    for (path, text) in pages_with_links() {
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         for (file, wanted) in links.filter(|link| !link.starts_with("http")).filter_map(|link| link.split_once('#')) {
             let target = if file.is_empty() { path.clone() } else { path.with_file_name(file) };
             let target = page(&target.to_string_lossy());
-            let found = target.lines().any(|line| line.starts_with('#') && anchor(line) == wanted);
-            assert!(found, "{} links to {file}#{wanted}", path.display());
+            let lines = target.split("```").step_by(2).flat_map(str::lines);
+            let found = lines.filter(|line| line.starts_with('#') && anchor(line) == wanted).count();
+            assert_eq!(found, 1, "{} links to {file}#{wanted}", path.display());
         }
     }
 }

@@ -4,7 +4,6 @@ use clap::Args;
 use clustersim_gitops::RenderOptions;
 
 #[derive(Args, Clone)]
-#[command(next_help_heading = "Rendering, with --since")]
 pub struct RenderFlags {
     /// A file of values for a Helm chart. Each side uses its own version of it. Can be repeated.
     #[arg(long, value_name = "FILE", requires = "since")]

@@ -20,7 +20,7 @@ enum Pace {
     Never,
 }
 
-/// A line of a code block that calls `sim`.
+/// A line of a code block that calls `sim`, or prepares a file for it.
 struct Example<'a> {
     /// For a shell, without the prompt and the comment.
     line: String,
@@ -46,13 +46,19 @@ impl<'a> Example<'a> {
             let output = lines[number + 1..].iter().take_while(|line| has_prompts && !line.starts_with("$ "));
             examples.push(Example { line, status, shown: output.copied().collect() });
         }
-        examples.retain(|example| !example.calls().is_empty());
+        examples.retain(|example| !example.calls().is_empty() || example.prepares_files());
         examples
     }
 
-    /// Only a command with a policy finds other programs than `sim`.
+    /// Whether it makes or shows a file for the commands that follow.
+    fn prepares_files(&self) -> bool {
+        ["cat ", "cp ", "mkdir ", "sed "].iter().any(|program| self.line.starts_with(program))
+    }
+
+    /// Only a command that has a policy or prepares files finds other programs than `sim`.
     fn search_path(&self, own_folder: impl AsRef<Path>) -> String {
-        let others = if self.line.contains(" -- python3 ") { concat!(":", env!("PATH")) } else { "" };
+        let others =
+            if self.line.contains(" -- python3 ") || self.prepares_files() { concat!(":", env!("PATH")) } else { "" };
         format!("{}{others}", own_folder.as_ref().display())
     }
 
@@ -123,8 +129,13 @@ fn try_page(text: &str, wanted: Pace) -> (usize, Vec<String>) {
             }
         }
         for example in Example::all_in(code) {
-            let runs = pace == wanted && (pace != Pace::Slow || !example.shown.is_empty());
-            ran += usize::from(runs);
+            let is_preparation = example.calls().is_empty();
+            if is_preparation && pace != wanted && pace != Pace::Never {
+                // A command of the wanted pace may need the file. The test of this pace judges it.
+                _ = example.run(folder.path());
+            }
+            let runs = pace == wanted && (pace != Pace::Slow || is_preparation || !example.shown.is_empty());
+            ran += usize::from(runs && !is_preparation);
             let result =
                 example.check_arguments().and_then(|()| if runs { example.run(folder.path()) } else { Ok(()) });
             failures.extend(result.err().map(|failure| format!("{}\n{failure}", example.line)));
