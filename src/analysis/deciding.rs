@@ -3,6 +3,9 @@
 //! A setting is named only if the facts show it at work on the way to a harm. Its value is that at
 //! the end of the run, so a workload that was deleted has none. Quotas, limits and the rules of
 //! scheduling are obstacles of pods instead.
+//!
+//! A setting is named for failed requests only if it explains at least a tenth of a Service's
+//! failures. `clientQps` is named only if it cost 10 s or more.
 
 mod effect;
 mod workloads;

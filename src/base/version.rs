@@ -1,7 +1,7 @@
 //! The releases of Kubernetes that can be simulated.
 
 /// A release of Kubernetes, which the controllers and the kubelets follow.
-/// `docs/internals/fidelity.md` lists the differences between releases.
+/// `docs/reference/limits.md` lists the differences between releases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KubernetesVersion {
     V1_34,

@@ -1,5 +1,7 @@
 //! Temporary copies of a repository: at an earlier commit, and as its working tree would be
 //! after a commit and a merge.
+//!
+//! A sparse checkout, `core.autocrlf` and `core.symlinks` don't change the copies.
 
 use std::fs::Permissions;
 use std::io;

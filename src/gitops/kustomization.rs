@@ -1,5 +1,8 @@
 //! The content of a kustomization file, and the edits that Flux and Argo CD make to it before they
 //! build it: `GenerateManifest` in fluxcd/pkg, and `Build` in Argo CD's `util/kustomize`.
+//!
+//! So the `namePrefix` of an application replaces that of the kustomization, and its patches run
+//! before the kustomization's `replicas` and `images`.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,8 @@
 //! Collects the objects of all files of a dump: redacted, and each only once.
+//!
+//! In a support bundle, a file `KIND-errors.json` marks that kind as incomplete, and the
+//! placeholder `***HIDDEN***` is read as the string `hidden`. The pods of `kubectl cluster-info
+//! dump` count as incomplete if its output ends in the middle of a log.
 
 use std::sync::Arc;
 

@@ -1,4 +1,9 @@
 //! Finds what was unhealthy in a dump, and checks that its parts agree with each other.
+//!
+//! A Node that is not Ready stays down, and the tolerations of its pods count from the `timeAdded`
+//! of the taint. A terminating pod ends with its grace period, or never if its node is down. A
+//! static pod also starts on a node that replaces its own. A ready pod keeps its IP if that is a
+//! unique IPv4 address.
 
 use std::cell::LazyCell;
 use std::sync::Arc;

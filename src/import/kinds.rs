@@ -1,4 +1,6 @@
 //! What the import does with each kind, and how the paths of archives name kinds.
+//!
+//! An empty typed list, such as a `JobList` without items, proves that its kind has no objects.
 
 use clustersim_objects::Kind;
 use clustersim_objects::resource::group_of;

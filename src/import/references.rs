@@ -1,5 +1,8 @@
 //! Adds what objects need and the dump lacks: namespaces, priority classes, claims, volumes,
 //! addresses of Services, and today's labels of zones.
+//!
+//! A replaced `clusterIP` counts as equal to any address in a manifest. A `nodePort` outside the
+//! range 30000 to 32767 is left out.
 
 use std::net::Ipv4Addr;
 

@@ -1,5 +1,8 @@
 //! Lets the controllers recognize the pods of a dump as their own work, so that the import starts
 //! no roll-out and no Job.
+//!
+//! If the status of a DaemonSet asks for fewer nodes than it selects, it is kept off the other
+//! nodes.
 
 use clustersim_base::{Name, SortedSet};
 use clustersim_controllers::deployment::{TEMPLATE_HASH_LABEL, equal_but_for_hash};

@@ -2,6 +2,9 @@
 //!
 //! A pod becomes Ready with a probe. The program was up at some time after the probe before that
 //! one, so a dump gives only an interval.
+//!
+//! If a liveness or startup probe would not wait that long, it succeeds earlier in the simulation,
+//! because the real pod did pass it.
 
 use clustersim_base::Duration;
 use clustersim_objects::Conditions;

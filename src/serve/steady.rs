@@ -1,5 +1,8 @@
 //! Decides whether a served cluster is steady. Silence alone does not show that: a lost node looks
 //! healthy for a minute, and its pods stay for five more.
+//!
+//! A container that restarts keeps the cluster from being steady if it fails within 6 minutes of
+//! its start, or succeeds within 3 minutes.
 
 use std::ops::Range;
 

@@ -1,4 +1,6 @@
 //! Asks the scheduler whether pods would find a node, without simulating a cluster.
+//!
+//! A DaemonSet that keeps some of its nodes after a cordon or a taint is listed, but not harmed.
 
 use std::sync::Arc;
 

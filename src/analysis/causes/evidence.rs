@@ -1,4 +1,9 @@
 //! How well the origin of a harm is proven.
+//!
+//! A fault is only a probable cause if it adds little delay to the requests that it is blamed for.
+//! The same is true if the only fault of a run merely slows things down, and the same kind of harm
+//! had occurred before it. A fault is no suspect for a harm that begins more than an hour after its
+//! end, unless the chain of causes leads to it.
 
 use clustersim_base::{Duration, SortedMap, Time};
 use clustersim_protocol::wire::reasons::StepRole;

@@ -1,5 +1,8 @@
 //! Finds the fault behind a delay or a silence. Nothing passes a cause on when a message is only
 //! late, so these functions choose among the faults that were under way where it mattered.
+//!
+//! A timeout or a missed heartbeat is blamed on the fault on its network path. Of several that
+//! delay it, the one that adds the most counts, and never a slow link that adds less than 10 ms.
 
 use std::ops::RangeInclusive;
 

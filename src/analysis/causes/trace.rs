@@ -15,6 +15,12 @@
 //! | a workload is scaled | the decision of its autoscaler |
 //!
 //! The recorded cause stays if it leads to the same origin. Facts are named by their positions.
+//!
+//! The record does not show why a container fails, so that cause is a guess. A crash is blamed on
+//! the first rollout that showed it, which can be a restart right after the bad image. An OOM kill
+//! or a failed probe is blamed on a new template if the workload had run for longer without one,
+//! and its load has not changed. An overload is blamed on the last rise in load or loss of a pod
+//! before it.
 
 mod deletions;
 mod nodes;

@@ -1,4 +1,8 @@
 //! The verdicts and the order of harms, for `sim run` and `sim whatif` alike.
+//!
+//! Harms are ordered by their urgency, and then by their [`Damage`]. A loss is momentary if pods
+//! are missing for less than 5 s, or if an outage takes less than 1 s. Fewer than ten failed
+//! requests are momentary if they are also fewer than one in a thousand.
 
 use std::cmp::Reverse;
 

@@ -2,6 +2,9 @@
 //!
 //! Init containers, probes and the order of a StatefulSet can take minutes. That is how the
 //! workload is meant to start, and no user has lost anything.
+//!
+//! A fault, a crash, a failed pull and a missing dependency hold an installation up. So does a pod
+//! that waits more than a minute for its node, its volumes and its images.
 
 use std::ops::Range;
 

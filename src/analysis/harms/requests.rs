@@ -1,4 +1,8 @@
 //! Measures the requests that failed or were slow, for Services and for etcd.
+//!
+//! Failures before a Service's first response are not counted, if that comes within a minute of the
+//! first pod or during the first installation. Slow responses have no chain of causes, so they are
+//! blamed on the last step, change of load or delaying fault before them.
 
 use std::mem::discriminant;
 

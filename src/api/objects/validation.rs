@@ -5,6 +5,9 @@
 //! This module has the rules that several kinds share. Rules of a single kind are in that kind's
 //! file. [`intake`](crate::intake) checks the values that the types exclude, such as negative
 //! counts, and the fields that they don't have.
+//!
+//! Two refusals have another status than on a real server. A repeated `nodePort` gets 422 instead
+//! of 500, and the eviction of an unready pod with a wrong UID gets 409 instead of 429.
 
 use std::net::IpAddr;
 

@@ -2,6 +2,11 @@
 //!
 //! `tables/README.md` describes the files. A process unpacks a table when it first needs it, and
 //! all its runs share the result.
+//!
+//! A region without prices gets those of the default region. A type that is newer than the region's
+//! price list gets its price in the default region, and Karpenter orders it only if no other type
+//! fits. Karpenter does not order any other type that the region's list lacks, unless a node
+//! already has it.
 
 use std::io::Read;
 use std::sync::{LazyLock, OnceLock};

@@ -1,5 +1,8 @@
 //! Which groups are similar, and how new nodes are divided among them (upstream
 //! `processors/nodegroupset`).
+//!
+//! Each provider ignores a few labels of its own when it compares nodes. EKS does not ignore the
+//! labels of launch templates.
 
 use clustersim_base::Name;
 use clustersim_objects::pod::ResourceList;

@@ -1,5 +1,7 @@
 //! Whether a node is idle enough to be considered for removal (upstream
 //! `core/scaledown/eligibility` and `simulator/utilization`).
+//!
+//! A node may be exactly at the threshold. Releases before 1.33.4 and 1.34.3 require less.
 
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Pod, TaintEffect};

@@ -1,4 +1,6 @@
 //! The machines of the groups, and their health (upstream `clusterstate`).
+//!
+//! A group does not grow while it has more unready nodes than the limits for the cluster allow.
 
 use std::sync::Arc;
 

@@ -6,6 +6,8 @@
 //!
 //! A pass runs only on request: after a change that matters, or at a time that the previous pass
 //! named. So each step that compares a time with `now` must also give it to the schedule.
+//!
+//! When the autoscaler's own Deployment has had no ready pod, all timers and back-offs begin anew.
 
 pub mod backoff;
 pub mod balance;

@@ -1,4 +1,8 @@
 //! Finds the pods that need a new node (upstream `core/podlistprocessor`).
+//!
+//! These are the unschedulable pods that are not expendable, and the pods of nodes that are being
+//! drained, unless they fit on an existing or ordered node. A scale-up waits until the oldest of
+//! them is 2 s old, or 30 s for pods with GPUs.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,10 @@
 //! Taints and drains nodes (upstream `core/scaledown/actuation`).
+//!
+//! An unneeded node gets the PreferNoSchedule taint `DeletionCandidateOfClusterAutoscaler`. Its
+//! removal begins with the taint `ToBeDeletedByClusterAutoscaler`, and empty nodes go first. The
+//! pod of a DaemonSet never makes a drain fail. A pod that tolerates the taint and arrives during
+//! the drain ends with the machine. An imported node that has one of the taints continues its wait
+//! or its removal.
 
 use clustersim_base::time::EPOCH_UNIX_SECONDS;
 use clustersim_base::{Duration, Name, Time};

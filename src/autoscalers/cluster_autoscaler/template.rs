@@ -1,4 +1,7 @@
 //! What a new node has in common with another node of its group.
+//!
+//! The autoscaler assumes that the first node of an empty group starts in the zone whose name sorts
+//! first.
 
 use clustersim_base::Name;
 use clustersim_objects::node::labels::{HOSTNAME, RACK};

@@ -1,5 +1,8 @@
 //! Runs the passes of the disruption controller, and carries out their commands (upstream
 //! `disruption/{controller,queue}.go`).
+//!
+//! A consolidation is checked again after 15 s, and given up if its replacement is not initialised
+//! within 10 min.
 
 use clustersim_base::{Cause, Duration, Name, SortedSet, Time};
 use clustersim_objects::Key;

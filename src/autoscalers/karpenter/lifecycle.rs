@@ -1,5 +1,9 @@
 //! Follows a machine from its order to its drain: registration, initialisation, drift and expiry
 //! (upstream `pkg/controllers/{nodeclaim,node}`).
+//!
+//! A machine that has not joined after 15 min is returned. A drain evicts ordinary pods before
+//! critical ones, and the pods of DaemonSets last in each of these groups. It leaves the pods that
+//! tolerate Karpenter's taint.
 
 use std::rc::Rc;
 

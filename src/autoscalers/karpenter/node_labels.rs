@@ -1,5 +1,9 @@
 //! The labels that a provider gives the nodes of a NodePool, whatever their instance type (for AKS:
 //! `computeRequirements` in karpenter-provider-azure `pkg/providers/instancetype/instancetype.go`).
+//!
+//! A new node gets those labels of `kubernetes.azure.com` and `eks.amazonaws.com` that all existing
+//! nodes of its pool have. On AKS, `mode`, `priority`, `scalesetpriority` and `os-sku` follow the
+//! pool, its node class and the pods.
 
 use clustersim_base::{Name, SortedSet};
 use clustersim_objects::selector::Operator;

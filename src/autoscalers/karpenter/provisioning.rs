@@ -1,4 +1,7 @@
 //! Collects pods in batches, and orders nodes for them (upstream `pkg/controllers/provisioning`).
+//!
+//! Karpenter avoids a refused or interrupted offering for 3 min. On AWS, it orders metal types and
+//! types with accelerators only if no other type fits, or if the pool has `minValues`.
 
 use clustersim_base::{Cause, Duration, Map, Name, Order as _, Time};
 use clustersim_objects::Key;

@@ -1,5 +1,9 @@
 //! Adapts the instance types of the catalogue to one NodePool: to its node class, to the settings
 //! of the controller, and to what the pool's present nodes show.
+//!
+//! New nodes get the real size of an existing node of the same type, until a field of the node
+//! class that decides the size changes. Without a node class, they get the smallest disk among the
+//! pool's nodes, and an unusual limit of pods that all those nodes have.
 
 use std::cmp::Reverse;
 use std::rc::Rc;

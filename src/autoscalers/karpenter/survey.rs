@@ -1,6 +1,9 @@
 //! One pass of the disruption controller: finds the next nodes to remove, and the reason why each
 //! other node stays (upstream `pkg/controllers/disruption`). It changes nothing but the [`Fit`] and
 //! returns all that it finds.
+//!
+//! Consolidation begins with the node that has the highest price per pod. A pod weighs more if it
+//! has a higher priority or deletion cost. A node that a pass does not reach keeps its last reason.
 
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Duration, Name, Order, SortedSet, Time};

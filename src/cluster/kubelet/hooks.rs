@@ -3,6 +3,10 @@
 //!
 //! The kubelet waits for the action `sleep` itself, and for a `sleep` at the beginning of a
 //! command. The container runtime knows what the rest of a hook does.
+//!
+//! While a `postStart` hook runs, the pod's status does not change. Later containers wait for the
+//! hook, and so does a deletion of the pod. After a `preStop` hook is cut off at the end of the
+//! grace period, the container gets two more seconds to exit.
 
 use clustersim_base::{Duration, Time};
 use clustersim_objects::pod::Hook;

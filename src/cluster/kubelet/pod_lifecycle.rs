@@ -4,6 +4,11 @@
 //! [`PodWorker::sync`] is level-triggered. Each event first updates the worker's state. The sync
 //! then compares that state with the spec and starts the next operation. `syncs` has the rules for
 //! what the worker may know at that time.
+//!
+//! `activeDeadlineSeconds` also applies during the clean-up, so a pod whose containers complete up
+//! to three seconds before the deadline can fail with `DeadlineExceeded`, as upstream. A running
+//! pod is stopped up to a second after its deadline. A deadline that passes during an image pull or
+//! a `postStart` hook takes effect after it.
 
 use std::sync::Arc;
 

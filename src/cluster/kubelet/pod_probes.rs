@@ -1,5 +1,11 @@
 //! The probes of a pod's containers: when they begin, and what their results change
 //! (k/k `pkg/kubelet/prober`).
+//!
+//! A container that exits by itself does not reset the count of failed probes, so its next attempt
+//! can be killed after fewer than `failureThreshold` probes. After a failed liveness or startup
+//! probe, the container restarts whatever its exit code is, unless `restartPolicy` is `Never`. The
+//! back-off counts from the previous exit, so the third kill is the first that can be followed by a
+//! delay.
 
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::Hindrance;

@@ -4,6 +4,10 @@
 //! It learns nothing new until it is over. So the status lags behind: it shows why a start has
 //! failed only in the next sync, and may never show the exit of a container that a sync replaces.
 //! A terminating pod has one long sync.
+//!
+//! During a back-off, the status shows the last exit until the next sync sets `CrashLoopBackOff`.
+//! In Kubernetes 1.34, that takes 10 to 15 s. From 1.35 on, it can take the whole back-off, or up
+//! to 90 s.
 
 use clustersim_base::{Duration, Gate, Time};
 use clustersim_objects::pod::RestartPolicy;

@@ -1,5 +1,8 @@
 //! Specs that the API server accepts, but from which no container can start: an invalid image name,
 //! a forbidden user, too little memory, or a volume without a driver.
+//!
+//! The minimum memory limit of 6 MiB is that of Docker Engine. An imported cluster lowers it if it
+//! has a ready pod with a limit between 1 and 6 MiB.
 
 use clustersim_base::Name;
 use clustersim_objects::{Quantity, image_reference};

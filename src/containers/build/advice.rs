@@ -1,5 +1,10 @@
 //! Suggests edits that keep expensive steps cached: a later `COPY` or `ARG`, or a line in
 //! `.dockerignore`. No command runs, so each suggestion names its condition.
+//!
+//! A `COPY` is moved below a known installer that doesn't read the changed files. So is the `COPY`
+//! of an entrypoint script, or of a single file to `/etc`. A path is ignored if few builds need it
+//! and no later command mentions it. An `ARG` or `ENV` is moved if the commands don't mention it,
+//! unless tools are known to read it.
 
 use clustersim_base::{Duration, SortedMap, SortedSet};
 

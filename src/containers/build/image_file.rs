@@ -1,5 +1,8 @@
 //! Reads images from the files of `docker save` and from OCI layouts: configuration, history and
 //! the sizes of the layers.
+//!
+//! Each stage uses the image for its platform. If a file has several platforms and none matches,
+//! that is an error. A single image for another platform is used, with a note.
 
 use std::path::Path;
 use std::sync::Arc;

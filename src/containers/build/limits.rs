@@ -1,5 +1,5 @@
 //! The limits of a build. A short Dockerfile can describe a huge build, for example by doubling a
-//! variable or a stage in each line. `docs/reference/limits.md` lists the same numbers.
+//! variable or a stage in each line. The message about a limit names it.
 
 use std::cell::{Cell, RefCell};
 

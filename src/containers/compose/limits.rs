@@ -1,5 +1,4 @@
 //! The limits of a project. All are our choice, and lie far above public projects.
-//! `docs/reference/limits.md` lists them.
 
 use std::cell::Cell;
 

@@ -1,5 +1,9 @@
 //! Judges whether a container is as its file implies: it runs and works, or has completed if it is
 //! a job. A verdict against it names the cause.
+//!
+//! A service is in a restart loop from its first restart if it fails every time, and from its third
+//! restart if it exits with code 0. It leaves the loop once it stays up for longer than in its
+//! earlier attempts.
 
 use clustersim_base::words::plain_count;
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};

@@ -1,4 +1,7 @@
 //! The units of an Application of Argo CD: one for each source.
+//!
+//! The settings of a source choose the tool: with `directory`, no Kustomize runs even if the folder
+//! has a kustomization. The Secrets of KSOPS get no hash in their names.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,6 @@
 //! The clusters of Argo CD, as far as the repository declares them in Secrets.
+//!
+//! Argo CD may know further clusters, so a folder that none of these deploys is still judged.
 
 use clustersim_base::SortedMap;
 use clustersim_objects::LabelSelector;

@@ -1,6 +1,9 @@
 //! How a tool applies the manifests of a unit: which objects it skips, replaces, waits for and
 //! prunes. The rules are those of `apply` and `deleteObjects` in kustomize-controller, of
 //! `ReleaseTargetChanged` in helm-controller, and of Argo CD's page "Sync Options".
+//!
+//! With `PruneLast=true`, Argo CD prunes only when the new objects are healthy. A prune that would
+//! leave an Application empty waits for a person, and is judged as if it were confirmed.
 
 use std::sync::Arc;
 

@@ -1,5 +1,8 @@
 //! The fields whose live values a sync keeps: `spec.ignore` of a Kustomization, and the
 //! `ignoreDifferences` of an Application with `RespectIgnoreDifferences`.
+//!
+//! A jq expression is evaluated if it is a path, which may contain `select(.KEY == "VALUE")`. Other
+//! expressions and `managedFieldsManagers` are assumed to cover no changed field.
 
 use clustersim_manifest::Node;
 use clustersim_objects::print::look::Look;

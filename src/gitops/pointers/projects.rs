@@ -1,4 +1,6 @@
 //! What an AppProject of Argo CD permits: `app_project_types.go`.
+//!
+//! In `sourceRepos`, `*` ends at a slash unless it stands alone, and `**` does not.
 
 use clustersim_objects::print::look::Look;
 use clustersim_whatif::change::input::Document;

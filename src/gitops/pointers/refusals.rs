@@ -1,4 +1,6 @@
 //! The syncs that Flux or Argo CD refuse, although kubectl would apply their manifests.
+//!
+//! Two Applications with the same name, and a server that is not a URL, are only doubts.
 
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{Concern, Warning};

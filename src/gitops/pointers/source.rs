@@ -1,4 +1,7 @@
 //! Whether the Git source of a pointer is this repository.
+//!
+//! A source counts if it has the repository name of a remote. Without a remote, it counts if the
+//! first folder of its path exists.
 
 use std::path::{Path, PathBuf};
 

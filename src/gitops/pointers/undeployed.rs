@@ -1,5 +1,9 @@
 //! Finds the roots that nothing applies, such as unused overlays, examples and the files of other
 //! tools. If in doubt, a root counts as applied by hand.
+//!
+//! There is doubt if the root has applications itself, is below a plain folder with the first
+//! applications, or may be read by an application that can't be rendered. There is also doubt if
+//! the repository has applications outside the path, or none that deploys one of its folders.
 
 use std::path::Path;
 

@@ -1,4 +1,6 @@
 //! The Cluster Autoscaler of a dump: its node groups, their nodes, and its flags.
+//!
+//! If a pool has one group for each zone, an empty group copies a node from another zone.
 
 use clustersim_autoscalers::catalog::Provider;
 use clustersim_base::words::{count, line_of};

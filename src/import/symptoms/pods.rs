@@ -1,4 +1,7 @@
 //! Finds why a pod that has a node is not ready, or keeps restarting.
+//!
+//! A ready pod counts as restarting after two restarts, if its previous run was shorter than ten
+//! minutes or was OOMKilled, and its current run is at most about twice as long.
 
 use clustersim_base::{Duration, Time};
 use clustersim_manifest::nearest;

@@ -1,5 +1,9 @@
 //! Decides which new pods may have the cause of a broken one. A ready pod of the same template
 //! shows that the cause is not in the template.
+//!
+//! Then only the same member of a StatefulSet fails again, or the pod of a DaemonSet on the same
+//! node. A change of a probe's timing helps only if the probe kills the container and uses a
+//! declared port.
 
 use clustersim_base::SortedSet;
 use clustersim_controllers::history::REVISION_LABEL;

@@ -504,11 +504,14 @@ pub struct LogNormal {
 #[serde(rename_all = "camelCase")]
 pub enum Heartbeats {
     /// Nothing ever waits for a heartbeat. Another duration of node Leases changes nothing else in
-    /// a run.
+    /// a run. Heartbeats are sent in batches, four times per second. They have a latency only on
+    /// links that a fault slows down, that lose more than 1 % of their segments, or that take more
+    /// than 50 ms.
     #[default]
     Light,
     /// Heartbeats use networks and disks as all other requests do. In a cluster of 5,000 nodes they
-    /// keep a disk of the preset ssd busy for half of the time.
+    /// keep a disk of the preset ssd busy for half of the time. Kubelets also renew their watches
+    /// every five to ten minutes.
     Heavy,
 }
 

@@ -126,7 +126,9 @@ pub struct Step {
     #[serde(default)]
     pub set_image: Option<SetImage>,
     /// Changes the CPU or memory of running pods in place, as `kubectl patch --subresource resize`
-    /// does. The template of their workload stays as it is.
+    /// does. The template of their workload stays as it is. The step does not wait for the
+    /// kubelets. It fails at the first pod whose QoS class would change, or that a ResourceQuota or
+    /// a LimitRange refuses. `sim validate` does not support it.
     #[serde(default)]
     pub resize: Option<Resize>,
     /// Changes fields of an object, as `kubectl patch` does.
@@ -140,17 +142,23 @@ pub struct Step {
     pub uncordon: Option<String>,
     /// Cordons a node and evicts its pods as disruption budgets allow. Pods that cannot be evicted
     /// are tried again every 5 s. With only the node's name, it is a drain with `--force
-    /// --ignore-daemonsets --delete-emptydir-data`, which refuses no pod.
+    /// --ignore-daemonsets --delete-emptydir-data`, which refuses no pod. Like kubectl, it leaves
+    /// the pods that come to the node later.
     #[serde(default)]
     pub drain: Option<Drain>,
     /// With the name of a node as `drain`: how long to try before giving up, as with `kubectl drain
     /// --timeout`. Default: no limit.
     #[serde(default)]
     pub drain_timeout: Option<Span>,
-    /// Upgrades a node pool: a new node joins, then an old one is cordoned, drained and removed.
+    /// Upgrades a node pool: a new node joins, then an old one is cordoned, drained and removed. A
+    /// new node has the zone, labels, taints and size of the old one, but it has to pull its
+    /// images. With another `capacity`, it has no label for its instance type.
     #[serde(default)]
     pub replace_nodes: Option<ReplaceNodes>,
-    /// Grows a node pool: new nodes like the existing ones join.
+    /// Grows a node pool: new nodes like the existing ones join. The step ends when all of them are
+    /// Ready. Each goes to the zone that has the fewest of the selected nodes, and is a copy of the
+    /// most common node there. The copy has no control plane role, and none of the labels that only
+    /// some nodes of the pool have. With another `capacity`, it has no label for its instance type.
     #[serde(default)]
     pub add_nodes: Option<AddNodes>,
     /// Starts a rollout with the same images, as `kubectl rollout restart` does.

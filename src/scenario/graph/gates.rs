@@ -1,4 +1,9 @@
 //! Links entries to the ingress controllers and gateways in the cluster that pass requests to them.
+//!
+//! An Ingress is behind the controller of its class, which is recognised by its image and flags.
+//! Without a class and a default class, it is behind all controllers. A Gateway API route is behind
+//! the Service that selects pods by the name of its Gateway. A VirtualService is behind each
+//! Service that selects an ingress gateway by the label `istio`.
 
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_clients::network::controllers::default_class;

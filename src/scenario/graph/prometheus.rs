@@ -1,5 +1,7 @@
 //! Reads calls and load from the answer of Prometheus' `/api/v1/query` or `/api/v1/query_range`.
 //! The labels of a series say whether it comes from OpenTelemetry, Istio or Linkerd.
+//!
+//! A call that the proxies at both ends report is counted once.
 
 use clustersim_base::{Duration, SortedMap, SortedSet};
 use clustersim_manifest::InputError;

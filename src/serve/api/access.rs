@@ -1,5 +1,10 @@
 //! Finds the user of a request, and refuses what that user may not do (apiserver
 //! `endpoints/filters`). A refused request never enters the simulation.
+//!
+//! As in Kubernetes, users can grant only the rights that they have, unless they have the verb
+//! `escalate` or `bind`. A server-side apply that creates its object needs `create` as well as
+//! `patch`. A client approves, denies or signs a CertificateSigningRequest with the verb for its
+//! signer.
 
 use clustersim_apiserver::rbac::{Action, Store};
 use clustersim_base::{Name, SortedMap};

@@ -3,6 +3,10 @@
 //! are the ways through the API, and `wire` reads and writes HTTP.
 //!
 //! Invariant: only the simulation answers. Nothing here opens a connection.
+//!
+//! A node port belongs to the first running node. A load balancer sends requests to the Ready
+//! nodes, unless the scenario describes it. The response of unknown software has a warning if
+//! neither the image nor the pod declares the port.
 
 pub(crate) mod forward;
 pub(crate) mod ingress;

@@ -1,5 +1,8 @@
 //! A client that is attached to a command which is no shell. It follows the log, and fails as soon
 //! as the command is not simulated. The container runs on, as it does without a client.
+//!
+//! If the container is a well-known server, or its behaviour has `exitsAfter`, the client follows
+//! the log until the container ends.
 
 use std::collections::VecDeque;
 

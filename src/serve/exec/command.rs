@@ -1,5 +1,8 @@
 //! The command of a session. It has a sandbox and a clock of its own, beside the run, so it also
 //! works while that is paused. What it does to its container is an input of the run.
+//!
+//! `ps` takes `aux`, `-ef` and `-o`, and `-p` in images without busybox. It is not simulated in a
+//! pod's command or probe, nor with `shareProcessNamespace`, `hostPID` or `kubectl debug --target`.
 
 use std::rc::Rc;
 use std::sync::Arc;

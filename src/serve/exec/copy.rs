@@ -1,4 +1,7 @@
 //! `kubectl cp`: passes an archive between a client and the files of a container.
+//!
+//! A copy of a folder of the image has only the known files, and says so. `--retries` and other
+//! uses of `tar` are not simulated.
 
 use clustersim_base::Time;
 use clustersim_base::time::EPOCH_UNIX_SECONDS;

@@ -3,6 +3,9 @@
 //! Time passes for four reasons: the wall clock goes on, a request waits for its answer, a
 //! [`Goal`] is not reached yet, or the clock is fast. While a webhook thinks, only the second
 //! holds.
+//!
+//! When waits are skipped, a client counts as busy for 50 ms after a read, and for 200 ms after a
+//! write or a watch event. Requests for Leases don't count.
 
 use std::time::Duration as WallDuration;
 

@@ -1,4 +1,7 @@
 //! A scenario as the bench of a trial. A remedy is a list of values for `--set`.
+//!
+//! A changed template of an imported workload starts a rollout at the beginning of the run. The
+//! change must then help more than a plain restart does.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -1,4 +1,7 @@
 //! Weighs harms against each other, and decides whether a change helps.
+//!
+//! An autoscaler that asks for fewer pods is no improvement, and neither are clients that send
+//! fewer requests. A more lenient probe gets no credit for pods that stay Ready.
 
 use clustersim_analysis::metrics::{HarmKind, Weighing};
 use clustersim_base::Order;

@@ -8,6 +8,8 @@
 //!
 //! Invariants: each trial is loaded with the same `--set` that is printed. The budget is a number
 //! of runs that depends only on the record, so neither a clock nor threads change the result.
+//!
+//! A remedy is confirmed with five seeds, or with three if the budget has fewer than 40 runs.
 
 mod bench;
 mod compare;

@@ -1,4 +1,7 @@
 //! The changes that leave out a harmful step of the scenario.
+//!
+//! If the step's harm lasts until the end of the run, undoing it leads the list of remedies.
+//! Otherwise it comes last, after the changes that keep the step.
 
 use clustersim_analysis::Analysis;
 use clustersim_analysis::causes::evidence::Evidence;

@@ -1,5 +1,7 @@
 //! Changes to a scenario that may help where more nodes don't: the rows of the table of remedies
 //! that answer the mechanisms of a trial. The search simulates the scenario with each of them.
+//!
+//! A change is printed only if it also helps with another seed and in a longer run.
 
 use clustersim_scenario::Loaded;
 use clustersim_whatif::advice::fix::RowName;

@@ -1,5 +1,6 @@
 //! The last part of a calibration: a small real cluster starts the same pods several times. That
-//! shows the CPU time of the components, and the noise of the host.
+//! shows the CPU time of the components, and the noise of the host. The noise is the difference
+//! between the second slowest and the fastest of those starts.
 
 use std::io;
 

@@ -1,5 +1,8 @@
 //! Passes the remedies that the judges name to the trial: that of the gravest finding by itself,
 //! and those of the others together.
+//!
+//! A remedy may uncover another obstacle, such as a second PodDisruptionBudget. The advice then has
+//! up to three steps. The remedies of the other findings are tried in one or two seeds.
 
 use std::cell::LazyCell;
 

@@ -3,6 +3,8 @@
 //!
 //! Invariant: a patch has no `apiVersion`, so `kubectl apply` refuses it. As a manifest, it would
 //! remove every field that it lacks. Only a new object is a whole manifest.
+//!
+//! A patch for a HorizontalPodAutoscaler always has the fields of `autoscaling/v2`.
 
 use clustersim_base::text::{printable, quoted};
 use clustersim_manifest::kubectl_yaml;

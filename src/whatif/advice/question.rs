@@ -1,4 +1,9 @@
 //! A what-if as the bench of a trial. A remedy is the same question to a changed cluster.
+//!
+//! The finding must be gone in all seeds of the question, or in two if the cluster has more than
+//! 1,000 objects. A single seed gets a second one. In a cluster with up to 1,000 objects, a remedy
+//! against failed requests needs five seeds. If containers leak memory, exit or have queues, the
+//! remedy must also hold in a run that is twice as long.
 
 use clustersim_analysis::harms::{Damage, Urgency};
 use clustersim_analysis::model::path_name;

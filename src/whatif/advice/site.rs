@@ -1,4 +1,6 @@
 //! The manifests and settings of an input as JSON, and changes of them.
+//!
+//! A change is made in every manifest of its object, including those that steps apply.
 
 use clustersim_base::Duration;
 use clustersim_base::SortedMap;

@@ -1,4 +1,7 @@
 //! Searches the table for a finding whose judge knows no advice that helps.
+//!
+//! Only the gravest finding of a single question gets this search, which tries up to 24 changes in
+//! about 3 s. A cluster with more than 1,000 objects gets none.
 
 use std::sync::Arc;
 

@@ -1,5 +1,8 @@
 //! How the manifests of a change reach the cluster: in which namespace, through which tool, and
 //! which of them don't.
+//!
+//! A Job is created again instead of being updated if it is a hook, has Argo CD's `Force=true` or
+//! Flux's `force: enabled`, or has a `ttlSecondsAfterFinished` of at most an hour.
 
 use std::sync::Arc;
 

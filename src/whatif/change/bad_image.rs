@@ -1,4 +1,7 @@
 //! `--bad-image`: rolls out an image that does not start.
+//!
+//! With `crash`, the container exits with code 1 one second after each start. With `unready`, it
+//! keeps running, but never serves or passes a readiness probe.
 
 use clustersim_base::Name;
 use clustersim_manifest::{InputError, suggestion};

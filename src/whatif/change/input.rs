@@ -3,6 +3,8 @@
 //! A fault that the old manifests have does not stop their tool, so it must not stop a question: an
 //! API server drops an unknown field unless the client asks for strict validation, and Flux
 //! replaces variables. The new manifests may have the same faults.
+//!
+//! If the cluster refuses an object of the base, it keeps its own version, which is an assumption.
 
 use clustersim_base::digest::key_hash;
 use clustersim_base::{KubernetesVersion, Order, SortedMap, SortedSet};

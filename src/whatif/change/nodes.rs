@@ -1,4 +1,7 @@
 //! The changes of nodes: which nodes they concern, and what the operator does.
+//!
+//! Added and replaced nodes are steps of the scenario. They avoid a zone that an earlier `--lose`
+//! has taken down.
 
 use clustersim_autoscalers::karpenter::{Consolidation, NodePool};
 use clustersim_base::{Name, SortedMap, SortedSet};

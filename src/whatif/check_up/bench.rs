@@ -1,5 +1,7 @@
 //! A check-up as the bench of a trial. A remedy is the cluster with all fixes. The user's seeds get
 //! all questions again, and the other seed only those with the gravest findings that have a fix.
+//!
+//! Up to three cases are repeated with the other seed. A fix is withdrawn if its findings return.
 
 use rayon::prelude::*;
 

@@ -1,4 +1,8 @@
 //! What is broken before any disruption, and the repairs that end it in a further run.
+//!
+//! Only the repairs that the objects suggest are tried: the declared port, the protocol of the
+//! other probe, a similar name, or the missing Secret. More replicas or a longer delay would fail
+//! alike.
 
 use std::sync::Arc;
 

@@ -3,6 +3,12 @@
 //! If they remove nodes, they wait with that in the other runs: for ever without the change, and
 //! with it until it has settled. So their moves never excuse the harm of the change itself. The
 //! moves that follow count as harm only if the change has brought them about or made them worse.
+//!
+//! A move is excused if the autoscaler moves that workload as often when it is left alone, with no
+//! more pods ready. It is also excused if the autoscaler then drains nodes of the same pool for the
+//! same reason, unless the change weakens the workload's protection or alters the rules of the
+//! NodePool. A change of requests may cause 25 % more drains. Removals don't wait in a scenario
+//! that has its own faults or steps.
 
 use clustersim_analysis::difference::{Course, is_worse};
 use clustersim_analysis::levels::Gauge;

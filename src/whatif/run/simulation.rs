@@ -1,5 +1,8 @@
 //! Drives one run: waits until the cluster is steady, makes the changes one after another, and ends
 //! the run when their effects have settled.
+//!
+//! If a node autoscaler is still busy at the time limit, the pods that it has just evicted get ten
+//! more minutes to start.
 
 use std::sync::Arc;
 

@@ -2,6 +2,9 @@
 //!
 //! Where the real tool would wait for ever, the run notes a stall and goes on. So the later stages
 //! are judged too, and the run shows whether one of them has what the stalled object lacks.
+//!
+//! Argo CD does not wait for an Application inside another one. A new claim that no pod uses can
+//! keep a Kustomization or a HelmRelease from getting ready.
 
 use clustersim_base::Time;
 use clustersim_objects::{Key, Kind, Phase};

@@ -1,4 +1,6 @@
 //! The measures that give a cluster other machines: an autoscaler, Karpenter, and spot nodes.
+//!
+//! A pool without an autoscaler gets a Cluster Autoscaler, from 1 node to twice its present size.
 
 use std::sync::Arc;
 

@@ -1,4 +1,9 @@
 //! The measures, and the remedies for the causes that keep nodes.
+//!
+//! A PodDisruptionBudget gets `maxUnavailable: 1`. A NodePool gets `WhenEmptyOrUnderutilized` after
+//! 1m, or a budget of 10%. Karpenter gets `preferencePolicy: Ignore` or `SpotToSpotConsolidation`.
+//! The Cluster Autoscaler gets its default delays, a higher utilization threshold, lower minimum
+//! sizes, or the flags and annotations that allow evictions.
 
 use std::sync::Arc;
 

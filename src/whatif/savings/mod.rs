@@ -8,6 +8,10 @@
 //! | --- | --- |
 //! | `measures`, `requests`, `machines` | what each measure changes |
 //! | `survival` | whether a cluster survives the loss of a node, and of a zone |
+//!
+//! With more than 30 nodes, the total does not remove the blockers that only its own run uncovers.
+//! A row whose search for risks ended early is never called safe. If no row is safe, the headline
+//! names the cheapest one that leaves no pod missing.
 
 mod machines;
 mod measures;

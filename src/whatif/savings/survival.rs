@@ -4,6 +4,8 @@
 //! after the loss of one of them, so these runs answer for most nodes. Another node gets a run
 //! only if the scheduler can't simply place its pods elsewhere. In a large cluster, the
 //! search ends with the first run that loses a workload which is not tied to its Node.
+//!
+//! A pool whose limits are unknown does not grow in these runs.
 
 use std::cmp::Reverse;
 use std::sync::Arc;

@@ -1,5 +1,9 @@
 //! The cost that a real server estimates for an expression, from the largest values of its schema
 //! (cel-go `checker/cost.go`, apiserver `cel/library/cost.go` and `cel/common/schemas.go`).
+//!
+//! A CustomResourceDefinition is invalid if the estimate exceeds 10 million for a rule or message,
+//! or 100 million for a schema. `.ci/full upstream` compares the estimate with that of a real
+//! server.
 
 use std::num::Saturating;
 

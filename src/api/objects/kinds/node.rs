@@ -261,6 +261,7 @@ impl Node {
 }
 
 /// An address in 172.16.0.0/12. It follows from the name, because a pod has no more of its node.
+/// Among hundreds of nodes, two addresses can collide.
 pub fn address(name: &str) -> String {
     let [first, second, third, ..] = clustersim_base::stable_hash(&name).to_be_bytes();
     std::net::Ipv4Addr::new(172, 16 + first % 16, second, 1 + third % 254).to_string()

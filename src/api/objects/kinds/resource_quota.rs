@@ -1,4 +1,6 @@
 //! Resource quotas: limits for the sum of all objects of a namespace (k8s.io/api `core/v1`).
+//!
+//! A quota does not limit the expansion of a PersistentVolumeClaim. A LimitRange does.
 
 mod scopes;
 mod usage;

@@ -6,6 +6,9 @@
 //!
 //! Invariant: a write is denied only if the answer is certain. If it rests on something that the
 //! simulation lacks, the write is admitted, and [`Verdict::unknown`] says why.
+//!
+//! A webhook is skipped if one of its match conditions is false. If a condition has an error, and
+//! the webhook has `failurePolicy: Fail`, the write is refused.
 
 mod attempt;
 mod enforce;

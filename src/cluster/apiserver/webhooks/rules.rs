@@ -1,5 +1,8 @@
 //! Whether a webhook or an admission policy is asked about a request (k8s.io/apiserver
 //! `pkg/admission/plugin/webhook/predicates`). `policies` has the match conditions.
+//!
+//! The resource `*` does not include subresources. An eviction, a binding and a scale have no
+//! labels that an `objectSelector` could match.
 
 use clustersim_base::Name;
 use clustersim_objects::print::look::Look;

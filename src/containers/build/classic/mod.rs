@@ -1,5 +1,8 @@
 //! The classic builder (moby's `builder/dockerfile`): each instruction makes an image. An
 //! instruction is taken from the cache if an image with the same parent and command exists.
+//!
+//! This includes an identical step of the same build. A `WORKDIR` that doesn't exist yet adds a
+//! layer.
 
 mod steps;
 

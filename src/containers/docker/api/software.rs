@@ -1,5 +1,8 @@
 //! What a client learns about a container whose software is not simulated. A client that waits for
 //! its result gets a failure.
+//!
+//! `docker attach` stays attached to such software if it has a port. Otherwise the client exits
+//! with code 127, and the container keeps running.
 
 use clustersim_base::{Duration, Time};
 

@@ -1,5 +1,8 @@
 //! The input of clients on its way to processes. A terminal echoes it, passes on whole lines, and
 //! knows Backspace, Ctrl-C, Ctrl-D and Ctrl-U (`termios(3)`).
+//!
+//! `cat` passes input on at once, and the other tools wait for its end. A container that the
+//! scenario created takes no input, and prints everything to standard output.
 
 use clustersim_base::Time;
 

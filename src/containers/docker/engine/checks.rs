@@ -1,5 +1,7 @@
 //! The settings of a new container that Docker Engine or runc refuses on every Linux host.
 //! `docker run` and the services of Compose files both pass through [`refusal`].
+//!
+//! A log plugin is assumed to exist if its name contains `/` or `:`, or is a common alias.
 
 use crate::docker::client::command::{Options, last};
 use crate::docker::client::options::{all, number, pairs};

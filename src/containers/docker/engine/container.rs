@@ -1,4 +1,8 @@
 //! One container as the engine keeps it, and the rules of its restart policy.
+//!
+//! Docker's documentation applies a restart policy only after ten seconds of uptime. Both releases
+//! here follow the real engine instead: it restarts every container whose program has started, and
+//! ten seconds of uptime only reset the delay to 100 ms.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,8 @@
 //! The end and the start of the engine itself (moby `daemon/daemon.go`, `restore` and `Shutdown`).
+//!
+//! After SIGKILL or a power loss, the connections of clients are cut. After SIGTERM, the engine
+//! stops the containers: `docker wait`, `run` and `logs -f` end with them, and `docker events` is
+//! cut last.
 
 use clustersim_base::{Duration, Name, Time};
 

@@ -1,5 +1,8 @@
 //! How the engine learns that the kernel killed a process for memory. The kernel's message races
 //! with the end of the container, so the `oom` event and the flag `OOMKilled` can be missing.
+//!
+//! For a container's main process, they are missing in one case out of six. The recorded real
+//! engine loses them too.
 
 use clustersim_base::{Duration, Time};
 

@@ -3,6 +3,10 @@
 //! A name stands for all containers that have it as their name or alias, and that share a network
 //! with the client. Containers on the default bridge, or with the host's network, are assumed to
 //! find each other by address. A change of one container is followed only as far as it has effects.
+//!
+//! A container in the host's network reaches every container that has a network, and they reach it.
+//! With `container:NAME` or `service:NAME`, it reaches the named container and everything that this
+//! one reaches. With `none`, it reaches nothing.
 
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
 

@@ -1,5 +1,9 @@
 //! What the commands of the Engine API's clients do in a container. A client sees their output and
 //! exit code, so a program that is not simulated must never seem to succeed.
+//!
+//! The first matching rule decides: a description in the scenario, a well-known image, a tool of
+//! the shell, a daemon of busybox, the shell in an unmodified system image, and a script whose
+//! commands the shell knows. Any other software is assumed to run until it is stopped.
 
 use std::rc::Rc;
 use std::sync::Arc;

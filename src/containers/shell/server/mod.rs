@@ -4,6 +4,9 @@
 //! `settings` reads the options and files of a well-known server, `start` finds why it ends at
 //! once, and `site` which files it serves. All other software may listen on any port, and answers
 //! with its own name.
+//!
+//! A TLS or protocol error looks like a refused connection. The next line of the tool's output
+//! gives the real reason.
 
 mod nginx;
 mod options;

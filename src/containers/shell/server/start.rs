@@ -1,4 +1,7 @@
 //! Finds why a well-known server ends at its start.
+//!
+//! A server with its own configuration needs only a quarter of the usual minimum memory. A failed
+//! start exits with code 1, although a few real servers use another code.
 
 use clustersim_objects::images::{File, StartFailure, Written};
 

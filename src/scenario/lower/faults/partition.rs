@@ -1,3 +1,6 @@
+//! The fault `partition`. An API server that is cut off from etcd, or from all nodes, is taken out
+//! of its load balancer.
+
 use clustersim_base::Duration;
 use clustersim_simulator::engine::plan::{self, Link};
 use clustersim_simulator::models::distribution::Distribution;

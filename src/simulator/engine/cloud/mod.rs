@@ -14,6 +14,15 @@
 //!   and each pod that gets no node, whenever that reason changes.
 //! - `Ledger` derives the rentals from the facts. Expectations, reports and `whatif` all compute
 //!   costs with `Bill`.
+//!
+//! No provider publishes a distribution of the time until a node joins. The defaults are lognormal
+//! with a sigma of 0.25, and their medians are estimates from these reports. EKS takes 30 to 40 s
+//! with Karpenter, and 1 to 2 min with a node group (the issue tracker of
+//! aws/karpenter-provider-aws). GKE takes 80 to 120 s (its documentation of capacity provisioning).
+//! AKS took 5 min in 2020 (the issue tracker of Azure/AKS), and 78 s and 348 s in one published
+//! burst.
+//!
+//! A step repeats a refused order every 30 s, and so does a node group that is below its minimum.
 
 pub mod bill;
 mod faults;

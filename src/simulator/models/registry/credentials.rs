@@ -1,4 +1,6 @@
 //! Which pods can log in to which registries (k/k `pkg/credentialprovider`).
+//!
+//! A step that applies or deletes a pull secret takes effect at its planned time.
 
 use clustersim_base::{Name, SortedMap, Time};
 use clustersim_protocol::wire::container::PullFor;

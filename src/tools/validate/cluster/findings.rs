@@ -1,5 +1,10 @@
 //! The result of the analysis of harms, in a form that is equal for a scenario and its copy, and
 //! the differences between two sets of seeds.
+//!
+//! On the scenario's nodes, the copy must have the same verdict, the same harms for each workload
+//! and the same number of pods. On the real nodes, it must have the same verdict and kinds of harm.
+//! Both sides must then agree on which harms are permanent, and on the workloads that are harmed in
+//! every seed.
 
 use clustersim_analysis::Analysis;
 use clustersim_analysis::harms::{Answer, Doubt, Harm, Scope, Verdict};

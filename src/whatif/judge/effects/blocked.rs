@@ -1,4 +1,6 @@
 //! Finds the changes that miss their own goal.
+//!
+//! A longer run is advised only if the obstacle may go away by itself.
 
 use clustersim_analysis::difference::Course;
 use clustersim_analysis::model::path_name;

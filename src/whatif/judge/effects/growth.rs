@@ -1,6 +1,9 @@
 //! Whether a larger node pool would help a Pending pod. The scheduler's message does not show that:
 //! it has only the first reason of each node, and a volume or an anti-affinity may exclude new
 //! nodes, too. So the scheduler gets an empty copy of each node, as in the cluster autoscaler.
+//!
+//! More nodes are advised only if the pod fits on such a copy. If a managed cluster shows no sign
+//! of an autoscaler, the cause only gets the note "unless this node pool grows".
 
 use std::sync::Arc;
 

@@ -1,5 +1,10 @@
 //! Why a request has no answer yet, in a run with calls. The search follows the calls that keep its
 //! pod waiting, down to the first callee with a trouble of its own.
+//!
+//! The search follows a call only if its callee has a problem of its own, or if the call took at
+//! least half of the timeout. It also continues to the Service that an unready pod needs. From then
+//! on, failures are blamed on that dependency instead of on the loss of the last pod. The same
+//! applies to a pod that waits for a node, an image, an IP address or a network agent.
 
 use clustersim_base::{Cause, Duration, Name, Time};
 use clustersim_objects::pod::PodIp;

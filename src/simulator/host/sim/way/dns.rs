@@ -1,5 +1,9 @@
 //! Look-ups in the cluster's DNS. Each query picks an endpoint by the rules of the client's node.
 //! An answer takes no time and costs no event; only the wait for a lost query does.
+//!
+//! Each search domain that a client tries takes two queries. With `ndots:5`, a pod in the namespace
+//! `shop` sends two queries for `db`, four for `db.shop`, and eight for
+//! `db.shop.svc.cluster.local`.
 
 use std::sync::Arc;
 

@@ -4,6 +4,11 @@
 //! - A forecast holds until a rate changes.
 //! - Rare is not never. If the chance of a timeout is known, its time is drawn. Otherwise a client
 //!   is only counted if the whole run will probably have none.
+//!
+//! A long run lasts more than an hour. Timeouts are drawn unless the client has retries, or its
+//! pods have `serving` or calls. Requests to pods with `serving`, through a load balancer, and
+//! through a route with one backend are counted. So are requests of up to 1 s without calls, unless
+//! an autoscaler or a recent step may end a pod that has no `preStop` sleep.
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, SortedSet, Time, maths};
