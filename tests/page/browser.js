@@ -1,56 +1,16 @@
-// Starts `sim` and a browser for the tests. SIM and SIM_CHROMIUM name the programs. SIM_FIREFOX chooses Firefox.
+// Starts a browser for the tests. SIM_CHROMIUM names the program.
 
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { execFileSync } from "node:child_process";
 import { after } from "node:test";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { chromium, firefox } from "playwright-core";
+import { chromium } from "playwright-core";
 
 /** @typedef {import("playwright-core").Page} Tab */
 
-export const repository = fileURLToPath(new URL("../..", import.meta.url));
-export const program = process.env.SIM ?? join(repository, "target/release/sim");
-const scratch = mkdtempSync(join(tmpdir(), "sim-page-"));
-const browser = await launch();
+const executablePath = process.env.SIM_CHROMIUM ?? execFileSync("which", ["chromium"], { encoding: "utf8" }).trim();
+const browser = await chromium.launch({ executablePath, args: ["--disable-gpu"] });
 
-function launch() {
-  const { SIM_FIREFOX, SIM_CHROMIUM } = process.env;
-  if (SIM_FIREFOX) return firefox.launch({ channel: "moz-firefox", executablePath: SIM_FIREFOX });
-  const executablePath = SIM_CHROMIUM ?? execFileSync("which", ["chromium"], { encoding: "utf8" }).trim();
-  return chromium.launch({ executablePath, args: ["--disable-gpu"] });
-}
-
-after(async () => {
-  await browser.close();
-  rmSync(scratch, { recursive: true });
-});
-
-export const newFolder = () => mkdtempSync(join(scratch, "run-"));
-
-/**
- * Returns what `sim` prints.
- * @param {number} status The exit status that it must have.
- * @param {string[]} words
- */
-export function sim(status, ...words) {
-  const result = spawnSync(program, words, { cwd: repository, encoding: "utf8" });
-  assert.equal(result.status, status, result.stderr);
-  return result;
-}
-
-/**
- * Returns the address of the page whose path `sim` prints.
- * @param {number} status
- * @param {string[]} words
- */
-export function report(status, ...words) {
-  const path = sim(status, ...words, "--out", join(newFolder(), "out.html")).stdout.match(/^page: (.*) \(/m)?.[1];
-  assert(path);
-  return pathToFileURL(path).href;
-}
+after(() => browser.close());
 
 /**
  * Opens a page for `use`. Fails if the console has a message, or if a request goes anywhere else.

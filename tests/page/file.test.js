@@ -4,7 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { button, find, newFolder, report, repository, shows, sim, visit } from "./browser.js";
+import { button, find, shows, visit } from "./browser.js";
+import { newFolder, report, repository, sim } from "./sim.js";
 
 const nodeFailure = report(0, "run", "node-failure");
 const survey = report(1, ..."whatif tests/dumps/web-shop/dump.yaml.gz --complete --each node --seed 1".split(" "));

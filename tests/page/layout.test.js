@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { report, visit } from "./browser.js";
+import { visit } from "./browser.js";
 import { act, serve } from "./server.js";
+import { report } from "./sim.js";
 
 const shop = "whatif tests/dumps/web-shop/dump.yaml.gz --complete --seed 1";
 /** @param {number} status @param {string} command */

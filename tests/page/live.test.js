@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { request } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
-import { button, find, newFolder, shows, sim } from "./browser.js";
+import { button, find, shows } from "./browser.js";
 import { act, serve } from "./server.js";
+import { newFolder, sim } from "./sim.js";
 
 /** @param {import("./browser.js").Tab} tab @param {string} name */
 const isDisabled = (tab, name) => button(tab, name).and(tab.locator("[aria-disabled=true]")).waitFor();

@@ -1,10 +1,8 @@
 // Starts `sim serve` for the tests of the live page.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
-import { button, newFolder, program, visit } from "./browser.js";
+import { button, visit } from "./browser.js";
+import { withServer } from "./sim.js";
 
 /** @typedef {import("./browser.js").Tab} Tab */
 /**
@@ -19,16 +17,8 @@ import { button, newFolder, program, visit } from "./browser.js";
  * @param {(tab: Tab, api: Api, folder: string) => Promise<void>} use
  * @param {import("playwright-core").BrowserContextOptions} options
  */
-export async function serve(words, use, options = {}) {
-  const folder = newFolder();
-  const server = spawn(program, ["serve", "--paused", "--no-plots", "--out", folder, ...words]);
-  const ended = once(server, "exit");
-  try {
-    let address = "";
-    for await (const line of createInterface(server.stderr)) {
-      address = line.split("page: ")[1];
-      if (address) break;
-    }
+export function serve(words, use, options = {}) {
+  return withServer(words, async (address, folder) => {
     const token = decodeURIComponent(address.split("#token=")[1]);
     const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/merge-patch+json" };
     /** @type {Api} */
@@ -41,10 +31,7 @@ export async function serve(words, use, options = {}) {
       return use(tab, api, folder);
     };
     await visit(address, begin, options);
-  } finally {
-    server.kill();
-    await ended;
-  }
+  });
 }
 
 /**
