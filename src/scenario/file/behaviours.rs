@@ -25,7 +25,7 @@ macro_rules! behaviour {
             /// is before `readyAfter`. Real runs ignore it. Default: `readyAfter`.
             pub alive_after: Option<Span>,
             /// How long a container runs before it exits by itself. It replaces the command.
-            /// Default: as its simulated command says, or never.
+            /// Default: as its simulated command says, or else never, or 10 s in a Job.
             pub exits_after: Option<Distribution>,
             /// The exit code with which it exits by itself: 0 to 255. Default: as its simulated
             /// command says, or 0.
