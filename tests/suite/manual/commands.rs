@@ -87,7 +87,7 @@ impl<'a> Example<'a> {
     fn run(&self, folder: &Path) -> Result<(), String> {
         let mut shell = Command::new("/bin/sh");
         let programs = Path::new(env!("CARGO_BIN_EXE_sim")).parent().unwrap();
-        shell.env_clear().env("PATH", self.search_path(programs)).current_dir(folder);
+        shell.env_clear().env("HOME", folder).env("PATH", self.search_path(programs)).current_dir(folder);
         let output = shell.args(["-c", &format!("exec 2>&1; {}", self.line)]).output().unwrap();
         let printed = String::from_utf8_lossy(&output.stdout);
         if output.status.code() != Some(self.status) {
