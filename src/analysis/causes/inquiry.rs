@@ -109,11 +109,16 @@ impl Inquiry<'_> {
         tried.order_by_key(|suspect| (!self.is_origin(harm, *suspect), !self.is_named(harm, *suspect)));
         tried.truncate(MOST_SUSPECTS);
         self.run(Vec::from_iter(tried.iter().map(|suspect| Twin::without(&[*suspect]))));
+        // No chain of causes leads to a slow response, so its origin is only a guess.
+        let traced = tried.iter().find(|it| self.is_origin(harm, **it) && harm.kind != HarmKind::SlowSeconds);
+        // The twins of other harms may lack this one by chance, so they can't clear its own origin.
+        if traced.is_some_and(|origin| !self.twins.contains_key(&Twin::without(&[*origin]))) {
+            return None;
+        }
         let mut needed = Vec::new();
         for &suspect in &tried {
             let twin = Twin::without(&[suspect]);
-            // No chain of causes leads to a slow response, so its origin is only a guess.
-            let is_traced = self.is_origin(harm, suspect) && harm.kind != HarmKind::SlowSeconds;
+            let is_traced = traced == Some(&suspect);
             if let Some(without) = self.left_in(&twin, harm).filter(|left| is_mostly_gone(harm, *left))
                 && (is_traced || (self.has_subject(&twin, harm) && !self.is_worse_in(&twin, harm)))
             {

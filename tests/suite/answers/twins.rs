@@ -131,6 +131,37 @@ fn a_delay_of_a_millisecond_that_tips_requests_over_is_not_their_cause() {
 }
 
 #[test]
+fn the_twins_of_graver_harms_do_not_clear_the_origin_of_a_small_one() {
+    let shop = ["web", "api"]
+        .map(|name| json!({ "file": format!("{}/examples/shop/{name}.yaml", env!("CARGO_MANIFEST_DIR")) }));
+    let host = json!({ "latency": "10ms" });
+    let scenario = json!({
+        "version": 1, "name": "mixed", "duration": "12m", "initial": "running", "workload": shop,
+        "cluster": { "nodes": [{ "name": "worker", "count": 4, "zones": ["a", "b"] }] },
+        "external": { "pay.example.com": host, "mail.example.com": host },
+        "behaviours": {
+            "web": { "calls": [{ "host": "api", "timeout": "5s" }] },
+            "api": { "calls": [{ "host": "pay.example.com", "timeout": "4s" }] },
+        },
+        "traffic": [{ "service": "web", "rate": "20/s", "start": "5s", "timeout": "8s" }],
+        "steps": [{ "at": "9m", "restart": { "workload": "api" } }],
+        "faults": [
+            { "at": "30s", "for": "10m", "external": { "host": "mail.example.com", "latency": "9s" } },
+            { "at": "1m", "for": "1m", "external": { "host": "pay.example.com", "latency": "700ms" } },
+            { "at": "4m", "for": "30s", "unready": { "workload": "api" } },
+            { "at": "6m", "for": "90s", "partition": { "from": { "zones": ["b"] } } },
+        ],
+    });
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("mixed.json"), scenario.to_string()).unwrap();
+    let output = crate::program::sim(&folder, &["run", "mixed.json", "--json", "--no-output"]);
+    let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let late = summary["answer"]["harms"].as_array().unwrap().iter().filter(|harm| harm["from"].as_f64() > Some(540.0));
+    let origins = Vec::from_iter(late.map(|harm| harm["origin"].as_str().unwrap()));
+    assert!(matches!(origins[..], [only] if only.contains("restart Deployment default/api")), "{origins:?}");
+}
+
+#[test]
 fn the_measured_causes_are_the_same_on_any_number_of_threads_and_are_saved() {
     let text = std::fs::read("tests/answers/crash-while-manager-is-down.json").unwrap();
     let plan = super::plan(&serde_json::from_slice(&text).unwrap());
