@@ -18,10 +18,11 @@ pub mod planted;
 pub mod queue;
 pub mod random;
 pub mod ranks;
+pub mod releases;
 pub mod sorted;
 pub mod text;
 pub mod time;
-pub mod version;
+
 pub mod words;
 
 pub use agenda::Agenda;
@@ -32,9 +33,9 @@ pub use lazy_order::LazyOrder;
 pub use name::Name;
 pub use queue::Queue;
 pub use random::Stream;
+pub use releases::{KubernetesVersion, ReleaseRule};
 pub use sorted::{Order, SortedMap, SortedSet};
 pub use time::{Duration, Time};
-pub use version::{Gate, KubernetesVersion};
 
 /// A hash map whose iteration order is the same in every process. Even so, don't iterate over it
 /// where the order could reach an output.

@@ -149,7 +149,7 @@ impl Renderer<'_> {
     fn run_template(&self, path: &Path, release: &Release, api_versions: &[String]) -> Result<Input, Problem> {
         let options = &release.options;
         let mut helm = self.program("helm")?;
-        let version = options.kube_version.as_deref().unwrap_or(KubernetesVersion::V1_34.kubelet());
+        let version = options.kube_version.as_deref().unwrap_or(KubernetesVersion::V1_34.git_version());
         helm.arg("template").arg(format!("--kube-version={version}"));
         helm.args(options.is_upgrade.then_some("--is-upgrade")).args(options.skips_hooks.then_some("--no-hooks"));
         helm.args(options.skips_schema.then_some("--skip-schema-validation"));

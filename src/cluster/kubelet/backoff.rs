@@ -1,6 +1,6 @@
 //! Back-off of container restarts and image pulls (client-go `util/flowcontrol/backoff.go`).
 
-use clustersim_base::{Duration, KubernetesVersion, Stream, Time};
+use clustersim_base::{Duration, ReleaseRule, Stream, Time};
 
 use super::Config;
 
@@ -57,7 +57,7 @@ impl Config {
     /// Since Kubernetes 1.35, that is after the remaining back-off, with jitter 0.5 and at most
     /// `sync_frequency` later (k/k PR 133066, `pod_workers.go`, completeWork).
     pub(super) fn retry_in_backoff(&self, now: Time, until: Time, stream: &mut Stream) -> Time {
-        if self.version < KubernetesVersion::V1_35 {
+        if !self.version.has(ReleaseRule::RetryAtEndOfBackoff) {
             return sync_retry(now, stream);
         }
         now + stream.jitter((until - now).min(self.sync_frequency), 500)
@@ -70,6 +70,8 @@ impl Config {
 
 #[cfg(test)]
 mod tests {
+    use clustersim_base::KubernetesVersion;
+
     use super::*;
 
     #[test]

@@ -1,7 +1,7 @@
 //! When the kubelet removes unused images (k/k `pkg/kubelet/images/image_gc_manager.go`). The image
 //! store chooses them, because it knows which layers they share.
 
-use clustersim_base::{Duration, KubernetesVersion, Time};
+use clustersim_base::{Duration, KubernetesVersion, ReleaseRule, Time};
 use clustersim_protocol::wire::container::{ContainerOp, ImageGc, ImagesRemoved};
 
 use super::Env;
@@ -56,7 +56,7 @@ impl PodManager {
 /// The message of `FreeDiskSpaceFailed`. k/k PR 132578 changed it.
 fn shortage(removed: &ImagesRemoved, freed: u64, version: KubernetesVersion) -> String {
     let ImagesRemoved { wanted, used, capacity, .. } = *removed;
-    if version < KubernetesVersion::V1_35 {
+    if !version.has(ReleaseRule::DiskShortageMessage) {
         return format!(
             "Failed to garbage collect required amount of images. Attempted to free {wanted} bytes, but only \
              found {freed} bytes eligible to free."

@@ -9,7 +9,7 @@
 //! In Kubernetes 1.34, that takes 10 to 15 s. From 1.35 on, it can take the whole back-off, or up
 //! to 90 s.
 
-use clustersim_base::{Duration, Gate, Time};
+use clustersim_base::{Duration, ReleaseRule, Time};
 use clustersim_objects::pod::RestartPolicy;
 use clustersim_protocol::wire::container::ProbeKind;
 
@@ -77,7 +77,10 @@ impl PodWorker {
     /// (`kubelet.go`, RequestPodRelist).
     pub fn relist_after_start(&mut self, shared: &mut Shared, env: &mut Env) {
         let is_over = self.has_started && self.operation == Operation::None && !env.runtime.is_unresponsive();
-        if is_over && env.config.version.has(Gate::PlegOnDemandRelist) && !self.containers.iter().any(|it| it.is_held) {
+        if is_over
+            && env.config.version.has(ReleaseRule::PlegOnDemandRelist)
+            && !self.containers.iter().any(|it| it.is_held)
+        {
             self.observe(shared, false, env);
             self.relist_at = Time::NEVER;
             if self.phase().is_terminal() {

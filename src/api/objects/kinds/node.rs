@@ -223,7 +223,7 @@ impl Resource for Node {
 impl NodeStatus {
     /// What a kubelet of this release reports about itself in `nodeInfo`.
     pub fn info(version: KubernetesVersion) -> Value {
-        json!({"architecture": "amd64", "kubeletVersion": version.kubelet(), "operatingSystem": "linux"})
+        json!({"architecture": "amd64", "kubeletVersion": version.git_version(), "operatingSystem": "linux"})
     }
 }
 

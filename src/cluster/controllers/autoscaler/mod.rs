@@ -25,7 +25,7 @@ mod upstream_cases;
 
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Gate, KubernetesVersion, Map, Name, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, KubernetesVersion, Map, Name, ReleaseRule, SortedMap, SortedSet, Time};
 use clustersim_objects::autoscaler::{AutoscalerStatus, Metric, MetricKind};
 use clustersim_objects::{HorizontalPodAutoscaler, Key, Kind, Object, Pod, Stored};
 use clustersim_protocol::client::{Cache, Change};
@@ -99,7 +99,7 @@ impl AutoscalerController {
             endpoints: Endpoints::default(),
             states: SortedMap::new(),
             sleepers: Map::default(),
-            has_tolerances: version.has(Gate::HpaConfigurableTolerance),
+            has_tolerances: version.has(ReleaseRule::HpaConfigurableTolerance),
             longest_sleep: LONGEST_SLEEP,
         }
     }

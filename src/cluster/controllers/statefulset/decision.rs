@@ -1,7 +1,7 @@
 //! Decides which pods of a StatefulSet to create and delete, and its status (k/k
 //! `pkg/controller/statefulset/stateful_set_control.go`).
 
-use clustersim_base::{Gate, KubernetesVersion, Name};
+use clustersim_base::{KubernetesVersion, Name, ReleaseRule};
 use clustersim_objects::kinds::stateful_set::{POD_INDEX_LABEL, POD_NAME_LABEL};
 use clustersim_objects::pod::{ClaimVolume, Volume};
 use clustersim_objects::workload::{PodManagementPolicy, SetStrategyKind, StatefulSetStatus};
@@ -89,7 +89,7 @@ pub(super) fn outdated(set: &StatefulSet, roster: &Roster, version: KubernetesVe
     let rolling = strategy.rolling_update.clone().unwrap_or_default();
     let first = set.ordinals().start.saturating_add(rolling.partition.unwrap_or(0));
     let targets = outdated.range(first..).rev().copied();
-    if version.has(Gate::MaxUnavailableStatefulSet) {
+    if version.has(ReleaseRule::MaxUnavailableStatefulSet) {
         let limit = rolling.max_unavailable.as_ref().and_then(|limit| limit.of(set.replicas(), false));
         let room = (limit.unwrap_or(1).max(1) as usize).saturating_sub(unsettled.len());
         // A pod that is not available anyway is replaced without regard to the limit.
@@ -121,7 +121,7 @@ fn status(set: &StatefulSet, roster: &Roster, revisions: &Revisions) -> Stateful
 /// When all pods are updated and ready, the new revision becomes the current one
 /// (`completeUpdate`). Before 1.37, it does not with the strategy OnDelete (k/k PR 136833).
 fn complete(set: &StatefulSet, status: &mut StatefulSetStatus, version: KubernetesVersion) {
-    if (set.spec.update_strategy.kind == SetStrategyKind::RollingUpdate || version >= KubernetesVersion::V1_37)
+    if (set.spec.update_strategy.kind == SetStrategyKind::RollingUpdate || version.has(ReleaseRule::OnDeleteCompletes))
         && [status.replicas, status.updated_replicas, status.ready_replicas] == [set.replicas(); 3]
     {
         status.current_replicas = status.updated_replicas;

@@ -121,7 +121,7 @@ impl Lowering<'_> {
     }
 
     fn autoscaler_release(&mut self, written: &file::ClusterAutoscaler, cluster: &file::Cluster) -> Release {
-        let of_cluster = Release::parse(cluster.kubernetes_version.0.kubelet()).expect("a kubelet has a release");
+        let of_cluster = Release::parse(cluster.kubernetes_version.0.git_version()).expect("a kubelet has a release");
         let of_cluster = Release::newest(of_cluster.0);
         let Some(text) = &written.version else { return of_cluster };
         Release::parse(text).unwrap_or_else(|| {

@@ -1,6 +1,6 @@
 //! Warns of the fields whose feature gate is off in the scenario's release.
 
-use clustersim_base::{Gate, KubernetesVersion};
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use clustersim_manifest::Concern;
 use clustersim_objects::{Object, Reference};
 
@@ -13,19 +13,21 @@ impl Lowering<'_> {
         }
         let mut found = Vec::new();
         for (key, object) in self.written_objects() {
-            let mut add = |gate: Gate, concern: Concern, effect: &str| {
+            let mut add = |gate: ReleaseRule, concern: Concern, effect: &str| {
                 let since = gate.since().minor();
                 found.push((
                     concern,
                     format!("{}: Kubernetes before 1.{since} {effect} (cluster.kubernetesVersion)", Reference::to(key)),
                 ));
             };
-            if !release.has(Gate::MaxUnavailableStatefulSet) && updates_several(object) {
-                add(Gate::MaxUnavailableStatefulSet, Concern::Other, "ignores maxUnavailable");
+            if !release.has(ReleaseRule::MaxUnavailableStatefulSet) && updates_several(object) {
+                add(ReleaseRule::MaxUnavailableStatefulSet, Concern::Other, "ignores maxUnavailable");
             }
-            if !release.has(Gate::ContainerRestartRules) && object.pod_spec().is_some_and(|it| it.has_restart_rules()) {
+            if !release.has(ReleaseRule::ContainerRestartRules)
+                && object.pod_spec().is_some_and(|it| it.has_restart_rules())
+            {
                 add(
-                    Gate::ContainerRestartRules,
+                    ReleaseRule::ContainerRestartRules,
                     Concern::Undecided(key.name().to_owned()),
                     "has no restart rules for containers",
                 );

@@ -2,7 +2,7 @@
 //! pods request. The facts lack this, and their digests are released. So the observer keeps it
 //! beside them.
 
-use clustersim_base::{FactId, Gate, KubernetesVersion, Map, Name, Time};
+use clustersim_base::{FactId, KubernetesVersion, Map, Name, ReleaseRule, Time};
 use clustersim_controllers::deployment;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
@@ -226,7 +226,7 @@ fn ready_endpoints(object: &Object) -> Option<(Key, u64)> {
 
 /// Like [`max_unavailable`], but without the fields that the controllers of a release ignore.
 pub fn max_unavailable_in(release: KubernetesVersion, workload: &Object, wanted: u64) -> u64 {
-    if workload.as_stateful_set().is_some() && !release.has(Gate::MaxUnavailableStatefulSet) {
+    if workload.as_stateful_set().is_some() && !release.has(ReleaseRule::MaxUnavailableStatefulSet) {
         return 1;
     }
     max_unavailable(workload, wanted)
