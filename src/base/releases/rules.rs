@@ -88,6 +88,8 @@ rules! {
     TaintlessRejection: V1_35, Scheduler, Followed, "#134740";
     /// The scheduler sets `nominatedNodeName` before a binding that has to wait for volumes.
     NominationBeforeBinding: V1_35, Scheduler, Followed, "#135103";
+    /// DynamicResources is among the plugins that score, with 0 for a pod without claims.
+    DynamicResourcesScore: V1_35, Scheduler, Followed, "plugins/dynamicresources";
     /// A HorizontalPodAutoscaler can have its own `tolerance` in `behavior.scaleUp` and
     /// `behavior.scaleDown`.
     HpaConfigurableTolerance: V1_35, Controllers, Followed, "KEP-4951";
@@ -104,6 +106,8 @@ rules! {
     BalanceByImprovement: V1_36, Scheduler, Followed, "#135573";
     /// ImageLocality counts the images of image volumes.
     ImageVolumeLocality: V1_36, Scheduler, Followed, "#130231";
+    /// More changes of pods let the scheduler try a pod again that waits for its pod affinity.
+    AffinityQueueingHints: V1_36, Scheduler, Followed, "#135325, #135394";
     /// A started container appears in the pod's status at once, instead of up to one second later.
     PlegOnDemandRelist: V1_36, Kubelet, Followed, "#137362";
 
@@ -113,6 +117,12 @@ rules! {
     /// After a successful preemption, the scheduler's message names the node and counts the
     /// victims. A failure no longer says `no new claims to deallocate`.
     PreemptionMessage: V1_37, Scheduler, Followed, "#140180";
+    /// NodeName rejects the other nodes in PreFilter.
+    NodeNamePreFilter: V1_37, Scheduler, Followed, "plugins/nodename";
+    /// VolumeBinding prefers the nodes that have the most free storage for a pod's new volumes.
+    StorageCapacityScoring: V1_37, Scheduler, Followed, "KEP-4049";
+    /// The nomination of a pod with scheduling gates holds its room on the node.
+    GatedNomination: V1_37, Scheduler, Followed, "#139057";
     /// A StatefulSet follows `maxUnavailable`, which has the default 1. With the policy `Parallel`,
     /// it replaces all outdated pods that are not available at once. The gate was also on from
     /// 1.35.0 to 1.35.3, where one broken pod blocked a rollback; that is not simulated.
@@ -120,4 +130,9 @@ rules! {
     /// A StatefulSet with the strategy `OnDelete` advances its `currentRevision` once all its pods
     /// are replaced.
     OnDeleteCompletes: V1_37, Controllers, Followed, "#136833";
+
+    /// A spread constraint with `labelSelector: {}` counts all pods of the namespace.
+    EmptySpreadSelector: V1_38, Scheduler, Followed, "#141340";
+    /// Preemption respects a PodDisruptionBudget with an empty selector.
+    EmptyBudgetSelector: V1_38, Scheduler, Followed, "#141785";
 }
