@@ -27,8 +27,8 @@ macro_rules! behaviour {
             /// How long a container runs before it exits by itself. It replaces the command.
             /// Default: as its simulated command says, or else never, or 10 s in a Job.
             pub exits_after: Option<Distribution>,
-            /// The exit code with which it exits by itself: 0 to 255. Default: as its simulated
-            /// command says, or 0.
+            /// The exit code with which the container exits by itself: 0 to 255. Default: as its
+            /// simulated command says, or 0.
             #[schemars(range(min = 0, max = 255))]
             pub exit_code: Option<i32>,
             /// Exits at random times, as programs crash. Default: none.
@@ -50,8 +50,8 @@ macro_rules! behaviour {
             pub error_rate: Option<Probability>,
             /// The calls that a container makes for each request, one after another. Default: none.
             pub calls: Option<Vec<Call>>,
-            /// What its probes or its process ask apart from requests. An init container has only
-            /// the needs of its own entry. Default: none.
+            /// The hosts and containers that a container's probes or process depend on, apart from
+            /// its `calls`. An init container has only the needs of its own entry. Default: none.
             pub needs: Option<Vec<Need>>,
             /// The CPU cores that a container uses. Default: unknown, so that an autoscaler has no
             /// metrics of it. A start-up takes longer if it gets less than this.
@@ -61,7 +61,8 @@ macro_rules! behaviour {
             /// The bytes of the node's local storage that a container uses, with its logs and
             /// `emptyDir` volumes. Default 0.
             pub storage: Option<Usage>,
-            /// The files and folders that a container has there. Default 0.
+            /// The number of files and folders that a container has in the node's local storage.
+            /// Default 0.
             pub inodes: Option<Usage>,
             /// The processes and threads of a container. Default 0.
             pub pids: Option<Usage>,
@@ -128,8 +129,8 @@ pub struct Serving {
     /// to 1000000. Default: any number.
     #[schemars(range(min = 1, max = 1_000_000))]
     pub concurrency: Option<u64>,
-    /// How many further requests wait for their turn: 0 to 1000000. All others are refused with the
-    /// status 503. Default 4096.
+    /// How many requests beyond `concurrency` wait for their turn: 0 to 1000000. All others are
+    /// refused with the status 503. Default 4096.
     #[schemars(range(min = 0, max = 1_000_000))]
     pub queue: Option<u64>,
     /// The share of its service time in which a request uses a core. In the rest it waits, for
@@ -143,9 +144,9 @@ pub struct Serving {
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum Probes {
-    /// They wait for their turn like other requests, and may time out or be refused.
+    /// Probes wait for their turn like other requests, and may time out or be refused.
     Queued,
-    /// They are answered at once, for example by a thread of their own.
+    /// Probes are answered at once, for example by a thread of their own.
     Separate,
 }
 
@@ -211,7 +212,7 @@ pub enum NamedMetric {
 pub struct RequestsTo {
     /// The Service's name.
     pub service: String,
-    /// Its namespace. Default "default".
+    /// The Service's namespace. Default "default".
     #[serde(default)]
     pub namespace: Option<String>,
 }
@@ -245,9 +246,9 @@ pub struct Leak {
     /// Usage at the container's start. Default 0.
     #[serde(default)]
     pub from: Option<Amount>,
-    /// By how much it grows in the time `per`.
+    /// By how much the usage grows in the time `per`.
     pub growth: Amount,
-    /// The time in which it grows by `growth`.
+    /// The time in which the usage grows by `growth`.
     pub per: Span,
 }
 

@@ -64,7 +64,7 @@ pub struct OutlierDetection {
 pub struct Need {
     /// A host, as in `calls`.
     pub host: Option<String>,
-    /// Its port: 1 to 65535.
+    /// The port of `host`: 1 to 65535.
     #[schemars(range(min = 1, max = 65_535))]
     pub port: Option<u64>,
     /// Another container of the pod, such as a sidecar. It must run and have started up.
@@ -76,7 +76,7 @@ pub struct Need {
     /// For "start" and "running": the process exits if it has had no response for this long.
     /// Default: it goes on waiting.
     pub exits_after: Option<Span>,
-    /// The exit code: 0 to 255. Default 1.
+    /// The exit code after `exitsAfter`: 0 to 255. Default 1.
     #[schemars(range(min = 0, max = 255))]
     pub exit_code: Option<i32>,
 }
@@ -101,6 +101,6 @@ pub enum NeedUse {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct External {
-    /// How long it takes to answer. Default: lognormal with a median of 5ms.
+    /// How long the host takes to respond. Default: lognormal with a median of 5ms.
     pub latency: Option<Distribution>,
 }

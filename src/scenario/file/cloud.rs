@@ -23,8 +23,9 @@ pub struct Cloud {
     pub shipped_types: Option<bool>,
     /// Further instance types. An entry with the name of a shipped type changes that type.
     pub instance_types: Vec<InstanceType>,
-    /// A CSV file with more such entries, whose columns have the names of their fields. The path is
-    /// relative to the scenario, or to the working directory if `--set` gives it.
+    /// A CSV file with further entries for `instanceTypes`. Its columns have the names of their
+    /// fields. The path is relative to the scenario, or to the working directory if `--set` gives
+    /// it.
     pub prices: Option<String>,
     /// The price of a spot machine as a share of the on-demand price, for types without
     /// a `spotPrice` of your own. Default: the shipped spot price, or else 35%.
@@ -37,7 +38,7 @@ pub struct Cloud {
     pub spot_notice: Option<Span>,
     /// The most worker machines that the account may have at one time. Default: no limit.
     pub max_machines: Option<u64>,
-    /// The most cores of these machines. Default: no limit.
+    /// The most cores that all worker machines of the account may have together. Default: no limit.
     pub max_cores: Option<u64>,
 }
 
@@ -63,7 +64,7 @@ pub struct InstanceType {
     pub name: String,
     /// CPU cores.
     pub cpu: Option<Amount>,
-    /// Memory in bytes, as advertised.
+    /// Memory as the provider advertises it, such as "8Gi".
     pub memory: Option<Amount>,
     /// The maximum number of pods. Default 110, or 250 in a NodePool on AKS.
     pub pods: Option<u64>,
@@ -74,7 +75,7 @@ pub struct InstanceType {
     pub arch: Option<String>,
     /// The cores that pods can use. Default: by the provider's formula.
     pub allocatable_cpu: Option<Amount>,
-    /// The memory that pods can use. Default: by the provider's formula.
+    /// The memory that pods can use, such as "7Gi". Default: by the provider's formula.
     pub allocatable_memory: Option<Amount>,
     /// Further resources that pods can use, such as ephemeral-storage or vpc.amazonaws.com/pod-eni.
     #[serde(default)]
@@ -82,7 +83,7 @@ pub struct InstanceType {
     /// Dollars per hour on demand.
     #[schemars(range(min = 0.0, max = 100_000.0))]
     pub price: Option<f64>,
-    /// Dollars per hour for a spot machine. Default: `spotShare` of the price.
+    /// Dollars per hour for a spot machine. Default: `cloud.spotShare` of the price.
     #[schemars(range(min = 0.0, max = 100_000.0))]
     pub spot_price: Option<f64>,
     /// The zones that offer the type. Default: all.
@@ -94,7 +95,8 @@ pub struct InstanceType {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Autoscaling {
-    /// Which of the autoscalers below run. A sweep over this field compares them. Default all.
+    /// Which of the scenario's node autoscalers run. A sweep over this field compares them. Default
+    /// all.
     #[serde(rename = "use")]
     pub used: UsedAutoscalers,
     /// The Cluster Autoscaler, with its node groups and flags.
@@ -144,9 +146,9 @@ pub struct SpotMachines {
     pub instance_types: Vec<String>,
     /// Only machines of these node groups or NodePools.
     pub groups: Vec<String>,
-    /// This many of them, chosen by the seed. Default: all.
+    /// Only this many of the matching spot machines, chosen by the seed. Default: all.
     pub random_nodes: Option<u64>,
-    /// This share of them, rounded up.
+    /// Only this share of the matching spot machines, rounded up.
     pub random_share: Option<Probability>,
     /// The time until the machines are off. Default: `cloud.spotNotice`.
     pub notice: Option<Span>,

@@ -23,15 +23,15 @@ pub struct DockerHost {
     pub cpus: Option<u32>,
     /// The memory of the machine. Default 16Gi.
     pub memory: Option<Bytes>,
-    /// Whether containers run on while the engine is away, as with its option `live-restore`.
-    /// Default false.
+    /// Whether containers keep running while Docker Engine is down, as with its option
+    /// `live-restore`. Default false.
     pub live_restore: bool,
     /// A Compose file, whose services `docker compose up` starts when the run begins: its name,
     /// relative to the scenario's file, or its contents. Every service must run at the end, or
     /// have completed if another one waits for that.
     pub compose: Option<ComposeFile>,
-    /// Whether the health checks of the Compose file rest while their result cannot change. This
-    /// makes long runs cheap; the probes that are left out have no events. Default false.
+    /// Whether the health checks of the Compose file are skipped while their result cannot change.
+    /// This makes long runs cheap; the probes that are left out have no events. Default false.
     pub skip_probes: bool,
     /// How containers behave, by name. Without an entry, a simple command such as `sleep 5` or `sh
     /// -c '...'` is simulated, and other software runs on and is ready after 2 s.
@@ -139,26 +139,29 @@ impl JsonSchema for DockerRelease {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct DockerContainer {
-    /// From its start until health checks and requests succeed. Default 2s.
+    /// From the container's start until health checks and requests succeed. Default 2s.
     pub ready_after: Option<Span>,
     /// Whether health checks and requests never succeed. Default false.
     pub never_ready: bool,
-    /// How long it runs before it exits by itself. Default: as its command says, or never.
+    /// How long the container runs before it exits by itself. Default: as its command says, or
+    /// never.
     pub exits_after: Option<Span>,
-    /// The exit code with which it exits by itself: 0 to 255. Default 0.
+    /// The exit code with which the container exits by itself: 0 to 255. Default 0.
     #[schemars(range(min = 0, max = 255))]
     pub exit_code: Option<i32>,
-    /// Only the first so many runs exit by themselves. Default: all.
+    /// The number of runs, from the first one on, in which the container exits by itself. Default:
+    /// all.
     pub failing_runs: Option<u32>,
-    /// It is a job, and exits with code 0 once it has had what it needs for this long.
+    /// Makes the container a one-off task: it exits with code 0 once its `needs` have been met for
+    /// this long.
     pub completes_after: Option<Span>,
     /// From the stop signal to the exit. Default 0s.
     pub stops_after: Option<Span>,
-    /// Whether it ignores the stop signal, so that only SIGKILL ends it. Default false.
+    /// Whether the container ignores the stop signal, so that only SIGKILL ends it. Default false.
     pub ignores_stop: bool,
-    /// The memory that it uses once it is ready. Default 0.
+    /// The memory that the container uses once it is ready. Default 0.
     pub memory: Option<Bytes>,
-    /// The containers without which it does not work, by name.
+    /// The containers without which this one does not work, by name.
     pub needs: SortedMap<String, DockerNeed>,
 }
 
@@ -167,9 +170,9 @@ pub struct DockerContainer {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct DockerNeed {
-    /// It exits when the other one has been missing for this long.
+    /// The container exits when the needed one has been missing for this long.
     pub exits_after: Option<Span>,
-    /// The exit code: 0 to 255. Default 1.
+    /// The exit code after `exitsAfter`: 0 to 255. Default 1.
     #[schemars(range(min = 0, max = 255))]
     pub exit_code: Option<i32>,
 }

@@ -17,12 +17,12 @@ macro_rules! fault {
         #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
         #[serde(rename_all = "camelCase", deny_unknown_fields)]
         pub struct Fault {
-            /// When it begins, counted from the start.
+            /// When the fault begins, counted from the start.
             pub at: Span,
-            /// How long it lasts. Without `for` and `until` it lasts to the end of the run.
+            /// How long the fault lasts. Without `for` and `until` it lasts to the end of the run.
             #[serde(rename = "for", default)]
             pub lasts: Option<Span>,
-            /// When it ends, counted from the start.
+            /// When the fault ends, counted from the start.
             #[serde(default)]
             pub until: Option<Span>,
             /// Repeat the fault at random times between `at` and `until` (default: the end of the

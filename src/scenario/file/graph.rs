@@ -35,7 +35,7 @@ pub struct Graph {
 pub struct GraphEntry {
     /// The Service, as `NAME` or `NAMESPACE/NAME`.
     pub service: String,
-    /// How users reach it, as a text for readers: "shop.example.com/cart".
+    /// How users reach the Service, as a text for readers: "shop.example.com/cart".
     #[serde(default)]
     pub through: Vec<String>,
     /// The Services of the ingress controllers or gateways in the cluster that pass its requests

@@ -142,7 +142,8 @@ pub struct PullLimit {
     /// Each node has its own address, and so its own limit. Default false: all share one address.
     #[serde(default)]
     pub per_node: bool,
-    /// A separate limit for all pods with a pull secret. Default: they count as others do.
+    /// A separate limit for all pods with a pull secret. Default: their pulls count towards
+    /// `pulls`.
     pub authenticated_pulls: Option<u64>,
 }
 

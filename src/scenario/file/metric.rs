@@ -16,7 +16,7 @@ pub struct MetricBounds {
     /// "70%".
     #[serde(default)]
     pub at_least: Option<MetricValue>,
-    /// The largest value, in the same form.
+    /// The largest value, in the same form as `atLeast`.
     #[serde(default)]
     pub at_most: Option<MetricValue>,
 }

@@ -78,8 +78,8 @@ pub struct Scenario {
     /// 2020-01-01T00:00:00Z.
     #[serde(default)]
     pub start_time: Option<Instant>,
-    /// How much time to simulate. Required with `cluster` and `docker`, but without it a run with a
-    /// `trace` ends with its last pod. At most 100 years.
+    /// How much time to simulate. Required with `cluster` or `docker`, unless there is a `trace`:
+    /// the run then ends with its last pod. At most 100 years.
     #[serde(default)]
     pub duration: Option<Span>,
     /// Whether to simulate every heartbeat, request and second, even if its outcome is known.
@@ -104,7 +104,7 @@ pub struct Scenario {
     /// Docker hosts, instead of a cluster or beside one.
     #[serde(default)]
     pub docker: Option<DockerHost>,
-    /// Pods, and optionally nodes, from CSV files.
+    /// Pods, and optionally nodes, from files in CSV or in the Standard Workload Format (SWF).
     #[serde(default)]
     pub trace: Option<Trace>,
     /// The policy that chooses a node for each pod. Default: the score plugins of the Kubernetes
@@ -134,7 +134,8 @@ pub struct Scenario {
     /// Admission webhooks that are slow or deny requests. Others admit at once when reached.
     #[serde(default)]
     pub webhooks: Vec<WebhookBehaviour>,
-    /// Clients that send requests to Services.
+    /// Clients that send requests to Services. Each entry needs exactly one of `rate`, `curve` and
+    /// `clients`.
     #[serde(default)]
     pub traffic: Vec<Traffic>,
     /// Which workload calls which Service, and where users enter. `sim whatif` adds what the
@@ -144,13 +145,14 @@ pub struct Scenario {
     /// Hosts outside the cluster that `calls` and `needs` may name, such as a managed database.
     #[serde(default)]
     pub external: SortedMap<String, External>,
-    /// The way of a request: DNS, load balancers, ingress controllers and NetworkPolicies.
+    /// The network path of a request: DNS, load balancers, ingress controllers and NetworkPolicies.
     #[serde(default)]
     pub networking: Networking,
     /// Metrics that autoscalers read, by name. CPU and memory are part of `behaviours`.
     #[serde(default)]
     pub metrics: SortedMap<String, NamedMetric>,
-    /// Clients that read and write etcd directly.
+    /// Clients that read and write etcd directly. Each entry needs exactly one of `rate`,
+    /// `interval` and `pipeline`.
     #[serde(default)]
     pub etcd_clients: Vec<EtcdClients>,
     /// What operators do during the run, with kubectl or etcdctl.
@@ -247,8 +249,8 @@ pub struct Cluster {
     /// The configuration of the schedulers: profiles, plugins and their arguments.
     #[serde(default)]
     pub scheduler: SchedulerSettings,
-    /// The release of Kubernetes that the controllers and the kubelets follow. The scheduler
-    /// follows 1.34 at every setting. 1.38 stands for each later release, too. Default 1.36.
+    /// The release of Kubernetes that all components follow. 1.38 stands for each later release,
+    /// too. Default 1.36.
     #[serde(default)]
     pub kubernetes_version: Release,
     /// How long a `reboot` waits for the pods of a node, by their priority. Replaces
@@ -293,7 +295,7 @@ impl JsonSchema for Release {
 pub struct ShutdownGroup {
     /// The lowest priority in the group. The next group begins with the next higher one.
     pub priority: i64,
-    /// How long the node waits for these pods.
+    /// How long the node waits for the pods of this group.
     pub shutdown_grace_period: Span,
 }
 
@@ -356,11 +358,11 @@ fn worker() -> String {
 pub struct Capacity {
     /// CPU cores. Default 4.
     pub cpu: Option<Amount>,
-    /// Memory in bytes. Default 16Gi.
+    /// Memory, such as "8Gi". Default 16Gi.
     pub memory: Option<Amount>,
     /// The maximum number of pods. Default 110.
     pub pods: Option<u64>,
-    /// Local storage in bytes. Default 100Gi.
+    /// Local storage, such as "50Gi". Default 100Gi.
     pub ephemeral_storage: Option<Amount>,
     /// Extended resources by name, such as "example.com/gpu".
     pub extended: SortedMap<String, Amount>,
@@ -428,15 +430,15 @@ impl Default for ControlPlane {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Network {
-    /// Within one machine. Default: lognormal with a median of 20us.
+    /// The latency within one machine. Default: lognormal with a median of 20us.
     pub same_machine: Option<Distribution>,
-    /// Between machines of one rack. Default: lognormal with a median of 50us.
+    /// The latency between machines of one rack. Default: lognormal with a median of 50us.
     pub same_rack: Option<Distribution>,
-    /// Between racks of one zone. Default: lognormal with a median of 150us.
+    /// The latency between racks of one zone. Default: lognormal with a median of 150us.
     pub same_zone: Option<Distribution>,
-    /// Between zones of one region. Default: lognormal with a median of 500us.
+    /// The latency between zones of one region. Default: lognormal with a median of 500us.
     pub between_zones: Option<Distribution>,
-    /// Between regions. Default: lognormal with a median of 30ms.
+    /// The latency between regions. Default: lognormal with a median of 30ms.
     pub between_regions: Option<Distribution>,
     /// The share of lost packets. TCP sends them again, so connections see loss as delay. Default
     /// 0.001%.
@@ -519,14 +521,14 @@ pub enum Heartbeats {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub enum Disk {
-    /// Lognormal with a median of 0.2ms.
+    /// The time of an fsync is lognormal with a median of 0.2ms.
     Nvme,
-    /// A median of 0.8ms; one in a hundred takes about 10ms.
+    /// An fsync takes a median of 0.8ms; one in a hundred takes about 10ms.
     #[default]
     Ssd,
-    /// Lognormal with a median of 10ms.
+    /// The time of an fsync is lognormal with a median of 10ms.
     Hdd,
-    /// Your own distribution.
+    /// Your own distribution of the time of an fsync.
     Fsync(Distribution),
 }
 

@@ -27,14 +27,14 @@ pub struct ClusterAutoscaler {
     /// Whether a termination handler drains a group's node when it gets a spot notice. Default
     /// false.
     pub termination_handler: Option<bool>,
-    /// The pause between two passes. Default 10s.
+    /// The pause between two passes of the autoscaler's main loop. Default 10s.
     #[schemars(transform = Range::new("1s", "1d"))]
     pub scan_interval: Option<Span>,
-    /// Whether a pass also follows each action and each new unschedulable pod. Default: true since
-    /// 1.35.
+    /// Whether the main loop also runs after each action and each new unschedulable pod, without
+    /// waiting for `scanInterval`. Default: true since 1.35.
     pub frequent_loops_enabled: Option<bool>,
-    /// How a group is chosen: random, least-waste, most-pods, least-nodes, price or priority, or
-    /// several with commas. Default least-waste; random before 1.33 and on AKS.
+    /// How the group for a scale-up is chosen: random, least-waste, most-pods, least-nodes, price
+    /// or priority, or several with commas. Default least-waste; random before 1.33 and on AKS.
     pub expander: Option<String>,
     /// Whether new nodes are divided among similar groups. Default false.
     pub balance_similar_node_groups: Option<bool>,
@@ -45,15 +45,17 @@ pub struct ClusterAutoscaler {
     /// The share by which the memory of similar groups may differ. Default 0.015.
     #[schemars(range(min = 0.0, max = 1.0))]
     pub memory_difference_ratio: Option<f64>,
-    /// The same for allocatable resources. Default 0.05.
+    /// The share by which the allocatable resources of similar groups may differ. Default 0.05.
     #[schemars(range(min = 0.0, max = 1.0))]
     pub max_allocatable_difference_ratio: Option<f64>,
-    /// The same for the resources that DaemonSets leave free. Default 0.05.
+    /// The share by which the resources that DaemonSets leave free may differ between similar
+    /// groups. Default 0.05.
     #[schemars(range(min = 0.0, max = 1.0))]
     pub max_free_difference_ratio: Option<f64>,
-    /// Pods of lower priority get no node and keep none. Default -10.
+    /// Pods with a lower priority than this cause no scale-up, and don't prevent a scale-down.
+    /// Default -10.
     pub expendable_pods_priority_cutoff: Option<i64>,
-    /// Younger pods get no node. Default 0s.
+    /// A Pending pod causes no scale-up until it has this age. Default 0s.
     #[schemars(transform = { DELAY })]
     pub new_pod_scale_up_delay: Option<Span>,
     /// Whether a group below its minimum grows without Pending pods. Default false.
@@ -64,7 +66,7 @@ pub struct ClusterAutoscaler {
     pub max_nodes_total: Option<u64>,
     /// The least and the most cores of the cluster, as "MIN:MAX". Default "0:320000".
     pub cores_total: Option<String>,
-    /// The same for memory in GiB. Default "0:6400000".
+    /// The least and the most memory of the cluster in GiB, as "MIN:MAX". Default "0:6400000".
     pub memory_total: Option<String>,
     /// A machine that has not registered after this time is returned. Default 15m.
     #[schemars(transform = { DELAY })]
@@ -72,10 +74,11 @@ pub struct ClusterAutoscaler {
     /// How long a group does not grow after its first failure. Default 5m.
     #[schemars(transform = { DELAY })]
     pub initial_node_group_backoff_duration: Option<Span>,
-    /// Further failures double that time up to this one. Default 30m.
+    /// The longest time for which a group does not grow after a failure. Each further failure
+    /// doubles `initialNodeGroupBackoffDuration`, up to this limit. Default 30m.
     #[schemars(transform = { DELAY })]
     pub max_node_group_backoff_duration: Option<Span>,
-    /// Failures are forgotten this long after the last one. Default 3h.
+    /// The back-off of a group is reset this long after its last failure. Default 3h.
     #[schemars(transform = { DELAY })]
     pub node_group_backoff_reset_timeout: Option<Span>,
     /// Scaling stops while more than this percentage of the nodes, and more than
@@ -91,36 +94,41 @@ pub struct ClusterAutoscaler {
     /// A node stays if pods request a larger share of its CPU or memory. Default 0.5.
     #[schemars(range(min = 0.0, max = 1.0))]
     pub scale_down_utilization_threshold: Option<f64>,
-    /// The same for a node with GPUs, of which only the GPUs count. Default 0.5.
+    /// A node with GPUs stays if pods request a larger share of its GPUs. Its CPU and memory don't
+    /// count. Default 0.5.
     #[schemars(range(min = 0.0, max = 1.0))]
     pub scale_down_gpu_utilization_threshold: Option<f64>,
-    /// Whether that share leaves out the pods of DaemonSets. Default false.
+    /// Whether the utilisation of a node, which decides its removal, leaves out the pods of
+    /// DaemonSets. Default false.
     pub ignore_daemonsets_utilization: Option<bool>,
-    /// Whether that share leaves out static pods. Default false.
+    /// Whether the utilisation of a node, which decides its removal, leaves out static pods.
+    /// Default false.
     pub ignore_mirror_pods_utilization: Option<bool>,
     /// How long a node must be unneeded before it is removed. Default 10m.
     #[schemars(transform = { DELAY })]
     pub scale_down_unneeded_time: Option<Span>,
-    /// The same for a node that is not Ready. Default 20m.
+    /// How long a node that is not Ready must be unneeded before it is removed. Default 20m.
     #[schemars(transform = { DELAY })]
     pub scale_down_unready_time: Option<Span>,
     /// No node is removed for this time after a scale-up. Default 10m.
     #[schemars(transform = { DELAY })]
     pub scale_down_delay_after_add: Option<Span>,
-    /// The same after a removal has begun. Default 0s.
+    /// No node is removed for this time after a removal has begun. Default 0s.
     #[schemars(transform = { DELAY })]
     pub scale_down_delay_after_delete: Option<Span>,
-    /// The same after a removal has failed. Default 3m.
+    /// No node is removed for this time after a removal has failed. Default 3m.
     #[schemars(transform = { DELAY })]
     pub scale_down_delay_after_failure: Option<Span>,
-    /// Whether these three delays hold for each group by itself. Default false.
+    /// Whether `scaleDownDelayAfterAdd`, `scaleDownDelayAfterDelete` and
+    /// `scaleDownDelayAfterFailure` apply to each group by itself. Default false.
     pub scale_down_delay_type_local: Option<bool>,
     /// The time until a node whose pods could not move is checked again. Default 5m.
     #[schemars(transform = { DELAY })]
     pub unremovable_node_recheck_timeout: Option<Span>,
     /// Whether a pod of kube-system without a PodDisruptionBudget keeps its node. Default true.
     pub skip_nodes_with_system_pods: Option<bool>,
-    /// The age at which such a pod no longer does. Default 1h; no limit before 1.33.
+    /// The age at which a pod of kube-system without a PodDisruptionBudget no longer keeps its
+    /// node. Default 1h; no limit before 1.33.
     #[schemars(transform = { DELAY })]
     pub blocking_system_pod_distruption_timeout: Option<Span>,
     /// Whether a pod with a hostPath, or an emptyDir on disk, keeps its node. Default true; false
@@ -131,13 +139,13 @@ pub struct ClusterAutoscaler {
     /// The most nodes that are removed at one time. Default 10.
     #[schemars(transform = { COUNT })]
     pub max_scale_down_parallelism: Option<u64>,
-    /// The most of these that need a drain. Default 1.
+    /// The most nodes that are drained for their removal at one time. Default 1.
     pub max_drain_parallelism: Option<u64>,
     /// The most nodes that get or lose the PreferNoSchedule taint in one pass. Default 10.
     pub max_bulk_soft_taint_count: Option<u64>,
     /// Whether a node is cordoned before its drain. Default: true since 1.34.
     pub cordon_node_before_terminating: Option<bool>,
-    /// The time from the taint to the first eviction. Default 5s.
+    /// The time from tainting a node for its removal until the first eviction. Default 5s.
     #[schemars(transform = { DELAY })]
     pub node_delete_delay_after_taint: Option<Span>,
     /// A removal fails if a pod can't be evicted in this time. Default 2m.
@@ -145,9 +153,11 @@ pub struct ClusterAutoscaler {
     pub max_pod_eviction_time: Option<Span>,
     /// The longest grace period of an evicted pod, in seconds. Default 600.
     pub max_graceful_termination_sec: Option<u64>,
-    /// Whether the pods of DaemonSets are evicted from an empty node. Default false.
+    /// Whether the pods of DaemonSets are evicted from a node that has no other pods. Default
+    /// false.
     pub daemonset_eviction_for_empty_nodes: Option<bool>,
-    /// Whether they are evicted from other nodes. Default true.
+    /// Whether the pods of DaemonSets are evicted from a node that has other pods, too. Default
+    /// true.
     pub daemonset_eviction_for_occupied_nodes: Option<bool>,
 }
 
@@ -177,8 +187,9 @@ pub struct ScaledGroup {
     pub labels: SortedMap<String, String>,
     /// The taints of new nodes. Default: those of the copied node.
     pub taints: Option<Vec<Taint>>,
-    /// The disk of new nodes, as the tag node-template/resources/ephemeral-storage gives it. On
-    /// EKS, the autoscaler otherwise expects no disk of a group that has only an `instanceType`.
+    /// The disk size of new nodes, such as "100Gi", as the tag
+    /// node-template/resources/ephemeral-storage gives it. On EKS, the autoscaler otherwise expects
+    /// no disk of a group that has only an `instanceType`.
     pub ephemeral_storage: Option<Amount>,
     /// Whether the group only grows to its maximum and only shrinks to zero. Default false.
     #[serde(default)]

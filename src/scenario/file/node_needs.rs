@@ -24,7 +24,7 @@ pub struct Starvation {
     /// Default: uniform from 2m to 12m.
     #[serde(default)]
     pub lasts: Option<Distribution>,
-    /// The share of their speed that the pods keep. At least 0.1%. Default 0.1%.
+    /// The share of their speed that the pods of a starved node keep. At least 0.1%. Default 0.1%.
     #[serde(default)]
     pub speed: Option<Probability>,
 }

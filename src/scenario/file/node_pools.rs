@@ -55,19 +55,19 @@ pub struct Karpenter {
 /// How Karpenter treats preferred affinities, and spread constraints with ScheduleAnyway.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 pub enum PreferencePolicy {
-    /// They count as requirements, and are dropped one by one if the pod does not fit.
+    /// Preferences count as requirements, and are dropped one by one if the pod does not fit.
     #[default]
     Respect,
-    /// They have no effect on Karpenter.
+    /// Preferences have no effect on Karpenter.
     Ignore,
 }
 
 /// What Karpenter does if too few instance types suit a new node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 pub enum MinValuesPolicy {
-    /// It orders no node.
+    /// Karpenter orders no node if `minValues` can't be met.
     #[default]
     Strict,
-    /// It orders one of the types that suit.
+    /// Karpenter orders one of the suitable types, even if `minValues` can't be met.
     BestEffort,
 }

@@ -94,7 +94,7 @@ pub struct ClientConnection {
     /// The average number of requests per second. Default 50.
     #[schemars(range(min = 0, max = 1_000_000))]
     pub qps: Option<f64>,
-    /// How many requests the client may send at once above that rate. Default 100.
+    /// How many requests the client may send at once above the rate of `qps`. Default 100.
     #[schemars(range(min = 0, max = 1_000_000))]
     pub burst: Option<u64>,
 }
@@ -205,8 +205,9 @@ impl PluginReference {
 pub struct PluginConfig {
     /// The plugin's name in Kubernetes.
     pub name: String,
-    /// Its arguments: NodeResourcesFitArgs, NodeResourcesBalancedAllocationArgs, NodeAffinityArgs,
-    /// VolumeBindingArgs, PodTopologySpreadArgs, InterPodAffinityArgs or DefaultPreemptionArgs.
+    /// The plugin's arguments: NodeResourcesFitArgs, NodeResourcesBalancedAllocationArgs,
+    /// NodeAffinityArgs, VolumeBindingArgs, PodTopologySpreadArgs, InterPodAffinityArgs or
+    /// DefaultPreemptionArgs.
     pub args: serde_json::Map<String, serde_json::Value>,
 }
 

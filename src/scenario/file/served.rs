@@ -8,8 +8,8 @@ use serde::Deserialize;
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Served {
-    /// The components that don't run: `scheduler`, or the name of a controller such as
-    /// `deployment-controller`. Default: all run.
+    /// The components that don't run: `scheduler`, or the name of a controller, such as
+    /// `deployment-controller` or its short form `deployment`. Default: all run.
     #[serde(default)]
     pub without: Vec<String>,
     /// The file in which `sim serve` recorded all requests and faults, relative to the scenario.
@@ -23,11 +23,11 @@ pub struct Served {
     #[serde(default)]
     pub stepwise: bool,
     /// Whether the recorded run has left out the manifests and patches that a real API server
-    /// refuses. Without it, the replay of a journal applies them. `sim serve` sets it.
+    /// refuses. If false, the replay of a journal applies them. `sim serve` sets it.
     #[serde(default)]
     pub refuses_invalid: bool,
-    /// Written by the replay of a journal of another version: what the record of that run says
-    /// about the outcomes of the writes.
+    /// The outcomes of the writes in the recorded run, as JSON text. `sim` sets it when it replays
+    /// a journal of another version, so that the saved scenario needs no `record.bin.zst`.
     #[serde(default)]
     pub hindsight: Option<String>,
 }

@@ -26,7 +26,7 @@ pub struct Trace {
     /// `--nodes`. Default with `nodeSize`: enough for a mean load of 80%.
     #[serde(default)]
     pub node_count: Option<u64>,
-    /// The size of these nodes, as with `--node-size`.
+    /// The size of the nodes that `nodeCount` adds, as with `--node-size`.
     #[serde(default)]
     pub node_size: Option<TraceNodeSize>,
     /// With a cluster: whether a pod begins again after a preemption or the loss of its node. In a
@@ -80,9 +80,9 @@ pub struct Trace {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct TraceNodeSize {
-    /// Default: enough for the largest pod, and at least 4.
+    /// The CPU cores of each node. Default: enough for the largest pod, and at least 4.
     pub cpu: Option<Amount>,
-    /// Default: so much that the CPU runs out first.
+    /// The memory of each node, such as "64Gi". Default: enough that the CPU runs out first.
     pub memory: Option<Amount>,
     /// The number of GPUs, at most 16. Default: enough for the largest pod.
     pub gpus: Option<u64>,
@@ -94,9 +94,9 @@ pub struct TraceNodeSize {
 pub struct SchedulerAlone {
     /// From the scheduler's decision until the pod is bound. Default 10ms.
     pub bind: Option<Span>,
-    /// From then until it runs. Default 1s.
+    /// From the binding of the pod until it runs. Default 1s.
     pub start: Option<Span>,
-    /// From the end of its duration until its resources are free. Default 1s.
+    /// From the end of the pod's duration until its resources are free. Default 1s.
     pub stop: Option<Span>,
 }
 

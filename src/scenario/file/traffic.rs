@@ -13,7 +13,7 @@ use crate::units::{Percent, Probability, Rate, Span};
 pub struct Traffic {
     /// The Service's name.
     pub service: String,
-    /// Its namespace. Default "default".
+    /// The Service's namespace. Default "default".
     #[serde(default)]
     pub namespace: Option<String>,
     /// The port of the Service. Default: 80, 443 or one with a name such as "http", or else the
@@ -33,16 +33,17 @@ pub struct Traffic {
     /// interpolated. The first one also holds before its time, and the last one after it.
     #[serde(default)]
     pub curve: Option<Vec<RatePoint>>,
-    /// With `curve`: the time after which it begins again, such as "24h". No point may be later.
-    /// After its last point, the rate moves towards the first point of the next round.
+    /// With `curve`: the time after which the curve begins again, such as "24h". No point may be
+    /// later. After its last point, the rate moves towards the first point of the next round.
     #[serde(default)]
     pub repeat: Option<Span>,
-    /// Instead of `rate`: so many clients that each send a request, wait until it ends, think, and
-    /// send the next one. 1 to 100000.
+    /// Instead of `rate`: the number of clients, 1 to 100000. Each sends a request, waits until it
+    /// ends, pauses for `thinkTime`, and sends the next one.
     #[serde(default)]
     #[schemars(range(min = 1, max = 100_000))]
     pub clients: Option<u64>,
-    /// With `clients`: the mean time that they think, exponentially distributed. Default 1s.
+    /// With `clients`: the mean pause of a client between two requests, exponentially distributed.
+    /// Default 1s.
     #[serde(default)]
     pub think_time: Option<Span>,
     /// How long a client waits for a response before the request counts as failed. With `retries`,
@@ -109,7 +110,7 @@ pub struct Retries {
 pub struct Slo {
     /// The Service's name.
     pub service: String,
-    /// Its namespace. Default "default".
+    /// The Service's namespace. Default "default".
     #[serde(default)]
     pub namespace: Option<String>,
     /// The smallest share of requests that get a response: "99.9%".

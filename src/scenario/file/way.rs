@@ -43,7 +43,8 @@ pub struct Connections {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Dns {
-    /// Its Service. Default kube-system/kube-dns, or else openshift-dns/dns-default.
+    /// The Service of the cluster's DNS. Default kube-system/kube-dns, or else
+    /// openshift-dns/dns-default.
     pub service: Option<String>,
     /// How long a client keeps an answer. Default 0s, as in glibc and Node.js. The JVM keeps it
     /// for 30s.
@@ -60,23 +61,25 @@ pub struct Dns {
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct LoadBalancer {
-    /// The Service behind it: NAME or NAMESPACE/NAME.
+    /// The Service behind the load balancer: NAME or NAMESPACE/NAME.
     pub service: String,
-    /// What it sends connections to. Default nodes.
+    /// The targets to which the load balancer sends connections. Default nodes.
     #[serde(default)]
     pub targets: Targets,
     /// The time between two health checks of a target: at least 100ms. Default 10s.
     #[serde(default)]
     pub interval: Option<Span>,
-    /// How many checks in a row must fail to take a target out. Default 3.
+    /// How many health checks in a row must fail before a target gets no more connections. Default
+    /// 3.
     #[serde(default)]
     #[schemars(range(min = 1, max = 100))]
     pub unhealthy_threshold: Option<u64>,
-    /// How many checks in a row must succeed to take it in again. Default 3.
+    /// How many health checks in a row must succeed before an unhealthy target gets connections
+    /// again. Default 3.
     #[serde(default)]
     #[schemars(range(min = 1, max = 100))]
     pub healthy_threshold: Option<u64>,
-    /// The time until a new target gets its first check. Default 0s.
+    /// The time until a new target gets its first health check. Default 0s.
     #[serde(default)]
     pub register_after: Option<Span>,
     /// How long a target still gets connections after its pod is no longer ready, or its Node is

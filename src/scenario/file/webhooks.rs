@@ -16,13 +16,14 @@ pub struct WebhookBehaviour {
     /// When the behaviour begins. Default 0s.
     #[serde(default)]
     pub from: Option<Span>,
-    /// When it ends. Default: never.
+    /// When the behaviour ends. Default: never.
     #[serde(default)]
     pub until: Option<Span>,
     /// Only requests about objects with these labels are affected. Default: all requests.
     #[serde(default)]
     pub labels: SortedMap<String, String>,
-    /// How long a response takes. A call fails if this reaches its `timeoutSeconds`. Default 0s.
+    /// How long a response takes. A call fails if this reaches the webhook's `timeoutSeconds`.
+    /// Default 0s.
     #[serde(default)]
     pub answers_after: Option<Span>,
     /// The message with which the webhook denies requests, also with `failurePolicy: Ignore`.
