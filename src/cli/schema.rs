@@ -96,7 +96,7 @@ fn meaning(root: &Value, field: &str) -> Result<String, InputError> {
         schema = found;
     }
     let mut text = format!("{} ({})\n", if walked.is_empty() { "scenario" } else { &walked }, type_of(root, schema));
-    for line in wrapped(description.unwrap_or_default(), 96) {
+    for line in wrapped(&without_longest_run(description.unwrap_or_default()), 96) {
         writeln!(text, "  {line}").expect("text takes text");
     }
     for Field { name, kind, is_required, meaning, .. } in fields(root, inside(root, schema)) {
@@ -112,6 +112,16 @@ fn meaning(root: &Value, field: &str) -> Result<String, InputError> {
 
 fn text_of(schema: &Value) -> Option<&str> {
     schema.get("description").and_then(Value::as_str)
+}
+
+/// Shortens a range that ends at 100 years, the longest run, to its lower bound.
+fn without_longest_run(meaning: &str) -> String {
+    let Some((before, after)) = meaning.split_once(" to 36525d") else { return meaning.to_owned() };
+    match before.rsplit_once(" Range: ") {
+        Some((text, "0s")) if after == "." => text.to_owned(),
+        Some((text, least)) => format!("{text} At least {least}{after}"),
+        None => meaning.to_owned(),
+    }
 }
 
 /// Resolves references, and ignores that a value may be null.
@@ -159,7 +169,13 @@ fn fields(root: &Value, schema: &Value) -> Vec<Field> {
     let mut add = |name: &str, own: Option<&Value>, is_required, meaning: &str| {
         let kind = own.map(|schema| type_of(root, schema));
         let type_name = own.and_then(|schema| name_of(root, inside(root, schema)));
-        found.push(Field { name: name.to_owned(), kind, type_name, is_required, meaning: meaning.to_owned() });
+        found.push(Field {
+            name: name.to_owned(),
+            kind,
+            type_name,
+            is_required,
+            meaning: without_longest_run(meaning),
+        });
     };
     for (name, property) in schema.get("properties").and_then(Value::as_object).into_iter().flatten() {
         let meaning = text_of(property).or(text_of(resolved(root, property))).unwrap_or_default();
@@ -199,6 +215,12 @@ fn variants(schema: &Value) -> Vec<&str> {
 fn type_of(root: &Value, schema: &Value) -> String {
     let schema = resolved(root, schema);
     if let Some(unit) = Unit::from_schema(schema) {
+        // No one example suits both CPU and memory, and most probabilities are shares of something.
+        if unit == Unit::Quantity {
+            return "Kubernetes quantity".to_owned();
+        } else if unit == Unit::Probability {
+            return "share, as in \"30%\" or \"0.001%\"".to_owned();
+        }
         let (format, examples) = (unit.format(), schema.get("examples"));
         let example = examples.and_then(|examples| examples.get(0)).and_then(Value::as_str);
         return example.map_or(format.to_owned(), |example| format!("{format}, as in \"{example}\""));
@@ -216,10 +238,10 @@ fn type_of(root: &Value, schema: &Value) -> String {
     match (names.as_slice(), schema.get("items"), schema.get("additionalProperties")) {
         (["array"], Some(items), _) => format!("list of {}", type_of(root, items)),
         (["object"], _, Some(values)) if values.is_object() => format!("object by name, of {}", type_of(root, values)),
-        (["string"], ..) => "text".to_owned(),
+        (["string"], ..) if schema.get("enum").is_none() => "text".to_owned(),
         (["boolean"], ..) => "true or false".to_owned(),
         (["integer"], ..) => "whole number".to_owned(),
-        ([one], ..) => (*one).to_owned(),
+        ([one], ..) if *one != "string" => (*one).to_owned(),
         (["string", "object"], ..) => "text or object".to_owned(),
         _ => match schema.get("enum").and_then(Value::as_array) {
             Some(names) => format!("one of {}", names.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(", ")),
@@ -268,6 +290,31 @@ mod tests {
         assert!(describe_field("expectations.pods.state").unwrap().contains("\n  ready (value)\n"));
         assert!(describe_field("behaviours.readyAfter").unwrap().contains("\n  logNormal ("));
         assert!(describe_field("").unwrap().contains("\n  cluster (object)\n"));
+    }
+
+    #[test]
+    fn a_type_names_its_values_and_suits_its_field() {
+        for (field, kind) in [
+            ("cluster.nodes.taints.effect", "one of NoSchedule, PreferNoSchedule, NoExecute"),
+            ("cluster.nodes.capacity.memory", "Kubernetes quantity"),
+            ("cloud.spotShare", "share, as in \"30%\" or \"0.001%\""),
+            ("name", "text"),
+        ] {
+            let text = describe_field(field).unwrap();
+            assert!(text.starts_with(&format!("{field} ({kind})\n")), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_range_up_to_the_longest_run_shows_only_its_lower_bound() {
+        for (meaning, shown) in [
+            ("Default 5m. Range: 0s to 36525d.", "Default 5m."),
+            ("Default 5m. Range: 1ms to 36525d.", "Default 5m. At least 1ms."),
+            ("Default 5m. Range: 1ms to 36525d, or 0: off.", "Default 5m. At least 1ms, or 0: off."),
+            ("Default 5m. Range: 0s to 100d.", "Default 5m. Range: 0s to 100d."),
+        ] {
+            assert_eq!(without_longest_run(meaning), shown);
+        }
     }
 
     #[test]

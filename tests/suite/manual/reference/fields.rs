@@ -38,6 +38,20 @@ fn heading(type_name: &str) -> String {
     words[..1].to_uppercase() + &words[1..]
 }
 
+/// Joins a line such as `429. Default 400.` to the one above. Markdown would take it for a list.
+fn without_false_lists(meaning: &str) -> String {
+    let mut text = String::new();
+    for line in meaning.lines() {
+        let rest = line.trim_start_matches(|character: char| character.is_ascii_digit());
+        let is_numbered = rest.len() < line.len() && rest.starts_with(". ");
+        if !text.is_empty() {
+            text.push(if is_numbered { ' ' } else { '\n' });
+        }
+        text.push_str(line);
+    }
+    text
+}
+
 struct FieldWriter {
     schema: Value,
     /// The paths of the fields that have each type. Those within a type count once.
@@ -103,7 +117,7 @@ impl FieldWriter {
             }
             let example = if let [list] = path { self.example(list, &field.name) } else { None };
             let example = example.map(|example| format!("\n\nExample: `{example}`")).unwrap_or_default();
-            list += &item(&title, &(field.meaning + &example));
+            list += &item(&title, &(without_false_lists(&field.meaning) + &example));
         }
         list + &sections
     }
@@ -156,7 +170,8 @@ fn title(Field { name, kind, is_required, .. }: &Field, link: Option<String>) ->
 fn pages(writer: &FieldWriter) -> Pages {
     let mut index = format!(
         "# Scenario fields\n\nThese are the fields at the top of a [scenario](../scenarios.md). `sim schema FIELD` \
-         prints the same texts.\n[Shared types]({TYPES}) describes the values that several fields have.\n\n"
+         prints the same texts.\n[Shared types]({TYPES}) describes the values that several fields have.\n\
+         The periods and timeouts of components can be up to 100 years, unless a field has another range.\n\n"
     );
     let mut pages = Pages::from([(TYPES.to_owned(), writer.types())]);
     for field in writer.fields(&[]) {
@@ -167,7 +182,7 @@ fn pages(writer: &FieldWriter) -> Pages {
             title += &format!(", see [its fields]({name}.md)");
             pages.insert(format!("{name}.md"), format!("# `{name}`\n\n{}\n\n{section}", escaped(&field.meaning)));
         }
-        index += &item(&title, &field.meaning);
+        index += &item(&title, &without_false_lists(&field.meaning));
     }
     pages.insert("README.md".to_owned(), index);
     pages
