@@ -14,8 +14,10 @@ use clustersim_scenario::units::parse_duration;
 use self::credentials::Credentials;
 use super::{Outcome, print_errors, print_out};
 
-/// Show what `docker build` would do, without a container engine: steps, layers, sizes and the
-/// image's configuration. With --change, --change-arg or --since: which steps are rebuilt, and why.
+/// Show what `docker build` would do, and which steps a change rebuilds.
+///
+/// Prints the steps, layers, sizes and the image's configuration, without a container engine. With
+/// --change, --change-arg or --since, it prints which steps are rebuilt, and why.
 ///
 /// Reads the Dockerfile and the context as they are, with .dockerignore. No command runs, so the
 /// output of a RUN is unknown: a step that copies it is rebuilt only if it changed, and its size

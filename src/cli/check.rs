@@ -28,7 +28,7 @@ Examples:
   sim check node-failure my.yaml --set duration=2m
   sim check compose.yaml -f compose.prod.yaml --profile debug")]
 pub struct Check {
-    /// Scenarios (see `sim list`), dumps, manifests, Compose files, or folders of runs.
+    /// Scenarios (see `sim list`), dumps, manifests, Compose files, traces, or folders of runs.
     #[arg(required_unless_present = "files")]
     scenarios: Vec<String>,
     /// Change a field before checking: cluster.nodes[0].count=5. Can be repeated.

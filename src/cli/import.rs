@@ -29,7 +29,8 @@ pub struct Import {
     /// about calls (see `sim graph --help`).
     #[arg(required_unless_present = "context", value_name = "DUMP")]
     dumps: Vec<String>,
-    /// Read the live cluster of this context with your kubectl. It only lists, and no Secrets.
+    /// Read the live cluster of this context with your kubectl. sim only lists objects, and never
+    /// reads Secrets.
     #[arg(long, value_name = "NAME", value_parser = super::input::live::context, conflicts_with = "dumps")]
     context: Option<String>,
     /// The scenario to write, or - for standard output. Without it, only the summary is printed.

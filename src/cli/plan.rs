@@ -25,17 +25,6 @@ use super::{Outcome, memory, print_errors, print_out, whole};
 
 /// The end of the help.
 const HELP: &str = "\
-Simulates the scenario, including its faults, with 0, 1, 2, 4, ... more nodes, until every pod has a node at the end. \
-Then searches between the last two numbers for the smallest one. A number counts only if it is sufficient with all \
-seeds.
-
-The nodes of a dump form pools, by the provider's labels or else by size, labels and taints. New nodes are copies, \
-spread over the zones of their pool. Plain manifests start with three nodes.
-
-If an expectation fails although everything fits, the search goes on, up to four times the nodes. If more nodes don't \
-help, it tries the remedies for the cause of the failure, such as a preStop sleep, or one more replica where a \
-PodDisruptionBudget blocks a drain.
-
 Exit status: 0 with this number of nodes everything fits and all expectations hold; 1 there is no such number; 2 the \
 scenario or the command line is wrong.
 
@@ -53,6 +42,17 @@ const SEEDS_IF_LARGE: u64 = 2;
 const MANY_NODES: usize = 100;
 
 /// Find how many more nodes a cluster needs, so that all pods fit.
+///
+/// Simulates the scenario, including its faults, with 0, 1, 2, 4, ... more nodes, until every pod
+/// has a node at the end. Then searches between the last two numbers for the smallest one. A number
+/// counts only if it is sufficient with all seeds.
+///
+/// The nodes of a dump form pools, by the provider's labels or else by size, labels and taints. New
+/// nodes are copies, spread over the zones of their pool. Plain manifests start with three nodes.
+///
+/// If an expectation fails although everything fits, the search goes on, up to four times the
+/// nodes. If more nodes don't help, it tries the remedies for the cause of the failure, such as a
+/// preStop sleep, or one more replica where a PodDisruptionBudget blocks a drain.
 #[derive(Args)]
 #[command(after_help = HELP)]
 pub struct Plan {

@@ -51,8 +51,8 @@ pub struct Run {
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
     /// Stop after this much virtual time: 90s, 5m30s. Expectations about a later time are not
-    /// checked. Default and maximum: the duration of the scenario. For a Compose file, it sets the
-    /// duration.
+    /// checked. Default: the duration of the scenario. A later time gives a warning, and does not
+    /// make the run longer. For a Compose file, it sets the duration.
     #[arg(long, value_name = "T", allow_hyphen_values = true)]
     until: Option<String>,
     /// Print the contents of summary.json instead of the summary.

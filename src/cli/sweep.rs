@@ -62,7 +62,8 @@ pub struct Sweep {
     #[arg(long, value_name = "LEVEL", value_parser = ["full", "cheap"], default_value = "cheap")]
     check: String,
     /// Simulate only part I of N, in a folder of its own below --out; `sim merge` joins the parts.
-    /// I is 0 to N-1, or 1 to N.
+    /// Number the parts 0 to N-1, or 1 to N: part N is the same as part 0. So 1/2 has the second,
+    /// fourth and sixth run and so on, and both 0/2 and 2/2 have the others.
     #[arg(long, value_name = "I/N", value_parser = Shard::parse, conflicts_with_all = ["json", "figure"])]
     shard: Option<Shard>,
     #[command(flatten)]

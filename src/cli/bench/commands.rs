@@ -32,7 +32,7 @@ pub enum Verb {
     Run,
     /// sim explain, of a lost node in that run
     Explain,
-    /// sim whatif --lose zone/X, of the dump, with its page
+    /// sim whatif --lose zone/X, of the dump, with its HTML report
     Whatif,
     /// sim plan --lose node, of the dump
     Plan,

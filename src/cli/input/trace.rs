@@ -8,11 +8,12 @@ use serde_json::Value;
 #[derive(Args)]
 #[command(next_help_heading = "Traces (.csv, .tsv or .swf, also with .gz)")]
 pub struct TraceNodes {
-    /// The number of nodes. Default: enough for a mean load of 80 %.
+    /// The number of nodes for a trace. Other inputs don't take this option. Default: enough for a
+    /// mean load of 80 %.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub nodes: Option<u64>,
-    /// The resources of each node: cpu=32,memory=128Gi,nvidia.com/gpu=8. Default: enough for the
-    /// largest pod.
+    /// The resources of each node for a trace: cpu=32,memory=128Gi,nvidia.com/gpu=8. Default:
+    /// enough for the largest pod.
     #[arg(long, value_name = "RESOURCES", value_parser = crate::plain::node_size)]
     pub node_size: Option<Value>,
 }

@@ -56,9 +56,9 @@ pub struct Validate {
     /// and more while a milestone is inconclusive, within 20 minutes. With --kubeconfig, it is 1.
     #[arg(long, value_name = "N", value_parser = from_one(), default_value_if("kubeconfig", IsPresent, "1"))]
     repeat: Option<usize>,
-    /// The number of simulated runs. With --kubeconfig, the default is 20.
+    /// The number of simulated runs. Default: 100, or 20 with --kubeconfig.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = from_one())]
-    #[arg(default_value_if("kubeconfig", IsPresent, "20"))]
+    #[arg(default_value_if("kubeconfig", IsPresent, "20"), hide_default_value = true)]
     seeds: usize,
     /// How to run the containers: with Docker or Podman (at DOCKER_HOST, in the current context or
     /// at a usual socket), or as one process group each. `auto` uses an engine if it answers.
@@ -77,8 +77,9 @@ pub struct Validate {
     #[arg(long, value_name = "PERCENT", default_value_t = 10)]
     tolerance: u64,
     /// The largest accepted difference between the medians, in milliseconds. With --kubeconfig, it
-    /// counts from the range of the seeds, and the default is 2000.
+    /// counts from the range of the seeds. Default: 50, or 2000 with --kubeconfig.
     #[arg(long, value_name = "MS", default_value_t = 50, default_value_if("kubeconfig", IsPresent, "2000"))]
+    #[arg(hide_default_value = true)]
     tolerance_ms: u64,
     /// Change a field of the scenario: duration=2m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
