@@ -90,10 +90,18 @@ fn each_finding_has_an_example_and_says_what_to_do() {
 const IMAGES: &str = "\
 # Well-known images
 
-`sim` knows what these images do with their default command, as [Containers](containers.md) describes. A server with
-environment variables in the last column does not start unless it has one of them.
+`sim` knows basic facts about these images, such as their programs and users, as [Containers](containers.md) describes.
+The second column says what the default command does:
 
-| image | its default command | ports | needs one of |
+- A *shell or interpreter* reads its standard input. It exits at once with code 0, unless the container has
+  `stdin: true` or `tty: true`, or Docker runs it with `-i` or `-t`.
+- A *server* listens on the ports in the third column. HAProxy has no default port, and does not start without a
+  configuration file.
+- If the default command is *not modelled*, `sim` knows only the other facts about the image.
+
+A server with environment variables in the last column does not start unless it has one of them.
+
+| image | default command | ports | needs one of |
 | --- | --- | --- | --- |
 ";
 
@@ -103,11 +111,11 @@ fn each_well_known_image_has_a_row() {
     for name in well_known_names() {
         let image = well_known(name).unwrap_or_else(|| panic!("{name} is in the table"));
         let role = match image.role {
-            Role::Unknown => "is not known",
-            Role::Shell => "reads its input",
-            Role::Ends => "ends at once",
-            Role::Server => "serves",
-            Role::WebServer => "serves HTTP",
+            Role::Unknown => "not modelled",
+            Role::Shell => "shell or interpreter",
+            Role::Ends => "exits at once",
+            Role::Server => "server, not HTTP",
+            Role::WebServer => "HTTP server",
         };
         let ports = image.server.as_ref().map_or(&image.ports, |server| &server.listens);
         let ports = Vec::from_iter(ports.iter().map(u16::to_string)).join(", ");

@@ -18,7 +18,7 @@ type Shared = BTreeMap<(String, String), Vec<String>>;
 fn option(argument: &Arg) -> (String, String) {
     let short = argument.get_short().map(|letter| format!("-{letter}, ")).unwrap_or_default();
     let mut text = argument.get_long_help().or(argument.get_help()).unwrap_or_default().to_string();
-    if !text.ends_with('.') {
+    if !text.ends_with(['.', '?']) {
         text.push('.');
     }
     if argument.get_action().takes_values() {
@@ -26,7 +26,9 @@ fn option(argument: &Arg) -> (String, String) {
             let meaning = value.get_help().map(|help| format!(": {help}")).unwrap_or_default();
             text += &format!("\n- `{}`{meaning}", value.get_name());
         }
-        if let [default] = argument.get_default_values() {
+        if let [default] = argument.get_default_values()
+            && !argument.is_hide_default_value_set()
+        {
             text += &format!("\n\nThe default is `{}`.", default.display());
         }
     }
@@ -71,7 +73,11 @@ fn visible_subcommands(command: &Command) -> impl Iterator<Item = &Command> {
 
 /// `marks` begin its heading. Examples are indented, so that they are not run as those of a guide.
 fn subcommand(command: &Command, marks: &str, shared: &Shared) -> String {
-    let about = command.get_long_about().or(command.get_about()).unwrap_or_default().to_string();
+    let mut about = command.get_long_about().or(command.get_about()).unwrap_or_default().to_string();
+    // clap removes the full stop of a single paragraph.
+    if !about.ends_with('.') {
+        about.push('.');
+    }
     let usage = indented(&command.clone().render_usage().to_string(), "    ");
     let mut text = format!("{marks} {}\n\n{}\n\n{usage}\n", command.get_bin_name().unwrap(), escaped(&about));
     let is_inner = marks != "#";
@@ -91,7 +97,9 @@ fn subcommand(command: &Command, marks: &str, shared: &Shared) -> String {
     // The long help of `sim new` repeats the examples of the scenario's fields.
     let long_notes = command.get_after_long_help().filter(|_| command.get_name() != "new");
     if let Some(notes) = long_notes.or(command.get_after_help()) {
-        sections.push(("Exit statuses and examples", indented(&notes.to_string(), "    ") + "\n"));
+        let notes = notes.to_string();
+        let heading = if notes.contains("Exit status") { "Exit statuses and examples" } else { "Examples" };
+        sections.push((heading, indented(&notes, "    ") + "\n"));
     }
     for (heading, body) in sections {
         if !is_inner {
@@ -109,10 +117,9 @@ fn subcommand(command: &Command, marks: &str, shared: &Shared) -> String {
 fn each_subcommand_has_a_page() {
     let mut program = clustersim_cli::command().term_width(120);
     program.build();
-    let mut index =
-        "# Subcommands\n\nEach page has the text of `sim NAME --help`. [What all subcommands share](../commands.md) \
-                     describes inputs, names and exit statuses.\n"
-            .to_owned();
+    let mut index = "# Subcommands\n\nEach page has the text of `sim NAME --help`, except for the example scenario of \
+         `sim new --help`.\n[What all subcommands share](../commands.md) describes inputs, names and exit statuses.\n"
+        .to_owned();
     let shared = shared_options(&program);
     index += &format!("The [shared options]({SHARED_PAGE}) mean the same in several of them.\n");
     let mut pages = Pages::from([(SHARED_PAGE.to_owned(), shared_page(&shared))]);
