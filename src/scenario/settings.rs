@@ -9,7 +9,7 @@
 use std::fmt;
 
 use clustersim_base::SortedMap;
-use clustersim_manifest::{Errors, InputError, Node, Path, Step, Value};
+use clustersim_manifest::{Errors, InputError, Node, Path, Step, Syntax, Value};
 use clustersim_objects::Kind;
 use clustersim_objects::reference::FORMS;
 
@@ -472,7 +472,9 @@ fn value(text: &str, old: Option<&Node>) -> Node {
         Err(_) if !was_text && text.starts_with(['[', '{']) => {
             // YAML takes `{a:b}` for a key without a value, which no user means.
             let is_complete = |value: &serde_json::Value| without_nulls(value.clone()) == *value;
-            clustersim_manifest::parse_events(text).filter(is_complete).unwrap_or_else(|| text.into())
+            // As in a scenario file, `on` and `no` are strings. kubectl reads them as booleans.
+            let documents = clustersim_manifest::parse("--set", text.as_bytes(), Syntax::Yaml).unwrap_or_default();
+            documents.first().map(Node::to_json).filter(is_complete).unwrap_or_else(|| text.into())
         }
         Err(_) => serde_json::Value::from(text),
     })
@@ -486,7 +488,7 @@ fn shown(steps: &[Step]) -> String {
 mod tests {
     use std::fs;
 
-    use super::{Node, remove};
+    use super::{Node, remove, value};
     use crate::Loaded;
 
     const SHOP: &str = "\
@@ -559,6 +561,21 @@ workload:
         assert_eq!(images(&resolved["workload"][3]["manifest"]["items"][0]["spec"]["containers"]), ["i:2"]);
         assert_eq!(resolved["cluster"]["nodes"][1]["count"], 5);
         assert_eq!(loaded.plan.nodes.len(), 6);
+    }
+
+    #[test]
+    fn a_list_or_map_is_read_as_in_a_scenario_file() {
+        for (text, expected) in [
+            (
+                "{on: {nodes: [worker-1]}, cpu: 30%}",
+                serde_json::json!({ "on": { "nodes": ["worker-1"] }, "cpu": "30%" }),
+            ),
+            ("[no, y, true, 2]", serde_json::json!(["no", "y", true, 2])),
+            ("{a:b}", serde_json::json!("{a:b}")),
+            ("[a, b", serde_json::json!("[a, b")),
+        ] {
+            assert_eq!(value(text, None).to_json(), expected, "{text}");
+        }
     }
 
     #[test]
