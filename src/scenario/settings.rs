@@ -579,6 +579,15 @@ workload:
     }
 
     #[test]
+    fn a_tiny_memory_of_nodes_gets_the_likely_unit() {
+        for (memory, meant) in [("500m", "500Mi"), ("16", "16Gi")] {
+            let setting = format!("cluster.nodes[0].capacity.memory={memory}");
+            let warnings = format!("{:?}", load(&[setting.as_str()]).unwrap().warnings);
+            assert!(warnings.contains(&format!("(did you mean {meant}?)")), "{warnings}");
+        }
+    }
+
+    #[test]
     fn an_expectation_stays_with_its_fault_when_another_is_removed() {
         let scenario = serde_json::json!({ "faults": ["a", "b", "c"], "expectations": [{ "within": { "fault": 1 } }] });
         let without = |index| {

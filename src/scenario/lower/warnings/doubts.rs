@@ -88,7 +88,8 @@ impl Lowering<'_> {
             let path = at(&at(&format!("cluster.nodes[{index}]"), "capacity"), "memory");
             let text = memory.0.to_string();
             let number = text.trim_end_matches(|letter: char| !letter.is_ascii_digit());
-            let message = format!("{text} is less than 1 MiB (did you mean {number}Gi?)");
+            let unit = if text.ends_with('m') { "Mi" } else { "Gi" };
+            let message = format!("{text} is less than 1 MiB (did you mean {number}{unit}?)");
             self.warn(Concern::Mistake, &path, message);
         }
     }
