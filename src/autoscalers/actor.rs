@@ -2,7 +2,7 @@
 //! delete the Nodes of machines that are gone and remove start-up taints.
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Name, SortedMap, SortedSet, Stream, Time};
+use clustersim_base::{Cause, Duration, KubernetesVersion, Name, SortedMap, SortedSet, Stream, Time};
 use clustersim_objects::{Key, Kind, Node, Object, ServedKinds};
 use clustersim_protocol::client::{Cache, Change, Informers, Session, SessionConfig, SessionOutput};
 use clustersim_protocol::wire::api::{Body, Scope};
@@ -59,7 +59,13 @@ pub struct Autoscaler {
 }
 
 impl Autoscaler {
-    pub fn new(config: &Config, kinds: &ServedKinds, server: Address, mut stream: Stream) -> Autoscaler {
+    pub fn new(
+        config: &Config,
+        release: KubernetesVersion,
+        kinds: &ServedKinds,
+        server: Address,
+        mut stream: Stream,
+    ) -> Autoscaler {
         let seed = Seed(stream.next_u64());
         let of_groups = config.groups.clone().map(|config| Running {
             policy: Box::new(cluster_autoscaler::ClusterAutoscaler::new(config, seed.stream("groups"))),
@@ -87,7 +93,7 @@ impl Autoscaler {
             policies,
             has_started: false,
             keeps_nodes: false,
-            fit: Fit::default(),
+            fit: Fit::new(release),
             budgets: Budgets::default(),
             pending: SortedMap::new(),
             edits: Edits::default(),

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Name, SortedMap};
+use clustersim_base::{KubernetesVersion, Name, SortedMap};
 use clustersim_controllers::daemonset::eligibility::{self, Eligibility};
 use clustersim_objects::node::labels::HOSTNAME;
 use clustersim_objects::{ConditionStatus, Conditions, Key, Kind, Node, Object, Pod};
@@ -52,16 +52,20 @@ enum Undo {
 }
 
 impl Default for Fit {
-    /// An empty cluster. As upstream, the filters are those of the default profile.
     fn default() -> Fit {
-        let mut config = ProfileConfig::default();
-        // A bound pod stands for its successor, which names no node.
-        config.filters.retain(|plugin| *plugin != PluginId::NodeName);
-        Fit { snapshot: Snapshot::default(), profile: Profile::new(&config, 0), changes: Vec::new() }
+        Fit::new(KubernetesVersion::default())
     }
 }
 
 impl Fit {
+    /// An empty cluster. As upstream, the filters are those of the default profile.
+    pub fn new(release: KubernetesVersion) -> Fit {
+        let mut config = ProfileConfig::default();
+        // A bound pod stands for its successor, which names no node.
+        config.filters.retain(|plugin| *plugin != PluginId::NodeName);
+        Fit { snapshot: Snapshot::default(), profile: Profile::new(&config, 0, release), changes: Vec::new() }
+    }
+
     pub(crate) fn follow(&mut self, change: &Change) {
         assert!(self.changes.is_empty(), "a trial was not undone");
         match &change.new {

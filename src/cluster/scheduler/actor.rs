@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Order, SortedMap, Stream, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Order, ReleaseRule, SortedMap, Stream, Time};
 use clustersim_objects::{Condition, Conditions, Key, Kind, Node, Object, Pod, ServedKinds, Stored, Uid, volume};
 use clustersim_protocol::client::{
     Change, Informers, LeaderConfig, LeaderElector, Leadership, Reply, Session, SessionConfig, SessionOutput,
@@ -51,6 +51,8 @@ enum Token {
     /// Any other patch of a pod's status.
     Condition,
     Victim(evicting::VictimRequest),
+    /// The patch that nominates this pod to its node before its volumes are bound.
+    Nominate(Key, Uid),
     /// An update of a volume or claim of this pod. The UID distinguishes the pod from an earlier
     /// one with the same name.
     Volumes(Key, Uid),
@@ -424,9 +426,9 @@ impl Scheduler {
         let Failure { plugins, message, nominated } = failure;
         let subject = Subject::Object(queued.info.key.clone());
         // If no other event moves the pod later, this fact is the cause of its next attempt.
-        queued.cause = out.record(Fact::new(subject, What::Unschedulable { message: message.clone() }));
+        queued.cause = out.record(Fact::new(subject, What::Unschedulable { message: message.detailed }));
         let info = queued.info.clone();
-        self.report_failure(&info, &message, out);
+        self.report_failure(&info, &message.reported, out);
         let node = match &nominated {
             Nominated::Kept => None,
             Nominated::Cleared => Some(Name::default()),
@@ -442,7 +444,7 @@ impl Scheduler {
                 queued.cause = self.preempt(now, &info, nomination, out);
             }
         }
-        if let Some(patch) = not_scheduled(now, &info, "Unschedulable", &message, node) {
+        if let Some(patch) = not_scheduled(now, &info, "Unschedulable", &message.reported, node) {
             self.session.send(now, CLIENT, patch, Token::FailedCycle, out);
             self.is_reporting_failure = true;
         }
@@ -467,6 +469,7 @@ impl Scheduler {
                 Err(error) => self.binding_failed(now, &key, &format!("binding rejected: {error}"), cause, out),
             },
             Token::Victim(eviction) => self.victim_answered(now, eviction, &result, out),
+            Token::Nominate(key, uid) => self.nomination_answered(now, &key, &uid, out),
             Token::Volumes(key, uid) => self.volumes_answered(now, (&key, &uid), result, cause, out),
             // If the patch failed because the pod changed, the change leads to a new attempt. A
             // lost patch is repeated after the next failed attempt.
@@ -584,12 +587,16 @@ impl Scheduler {
                 return;
             }
             let info = self.snapshot.keyed_pod_info(key.clone(), &stored.object);
-            if self.config.external.is_none() {
+            // Before 1.37, the nomination of a gated pod counts only from the pod's next change on.
+            let is_overlooked = change.old.is_none()
+                && !pod.spec.scheduling_gates.is_empty()
+                && !self.config.version.has(ReleaseRule::GatedNomination);
+            if self.config.external.is_none() && !is_overlooked {
                 self.renominate(now, &info, change);
             }
             match &mut self.cycle {
                 Some((_, Some(queued))) if queued.info.key == *key => queued.info = info,
-                _ if self.queue.contains(key) => self.queue.update(now, info, stored.because()),
+                _ if self.queue.contains(key) => self.queue.update(now, info, stored.because(), self.config.version),
                 _ => self.queue.add(now, info, stored.because()),
             }
         } else {

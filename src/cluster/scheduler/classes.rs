@@ -9,7 +9,7 @@
 //! Each pod of a StatefulSet or Indexed Job has labels of its own, and so its own class. Topology
 //! spreading, which concerns nearly all pods, counts them in a *merged* class without these labels.
 
-use clustersim_base::{Map, Name, SortedMap, SortedSet, stable_hash};
+use clustersim_base::{KubernetesVersion, Map, Name, ReleaseRule, SortedMap, SortedSet, stable_hash};
 use clustersim_objects::kinds::stateful_set::{POD_INDEX_LABEL, POD_NAME_LABEL};
 use clustersim_objects::scheduling::{PodAffinity, PodAffinityTerm};
 use clustersim_objects::{Affinity, LabelIndex, LabelSelector, Labels, Pod, SelectorIndex, Shared};
@@ -56,12 +56,25 @@ impl Term {
 
     /// Whether the term of the pod to be placed matches an existing pod.
     ///
-    /// A namespace selector that matches the empty label set matches every namespace. This is a
-    /// peculiarity of v1.34.1 (upstream `plugins/interpodaffinity/scoring.go`).
-    pub fn matches_existing(&self, namespace: &Name, known: &Map<Name, Shared<Labels>>, labels: &Labels) -> bool {
+    /// An empty namespace selector matches every namespace. Before 1.37, so does any selector that
+    /// matches the empty label set (upstream `mergeAffinityTermNamespacesIfNotEmpty`).
+    pub fn matches_existing(
+        &self,
+        namespace: &Name,
+        known: &Map<Name, Shared<Labels>>,
+        labels: &Labels,
+        release: KubernetesVersion,
+    ) -> bool {
+        let matches_all = |selector: &LabelSelector| {
+            if release.has(ReleaseRule::NegativeNamespaceSelector) {
+                selector.is_empty()
+            } else {
+                selector.matches(&Labels::new())
+            }
+        };
         let in_namespace = self.namespaces.contains(namespace)
             || self.namespace_selector.as_ref().is_some_and(|selector| {
-                known.get(namespace).is_some_and(|labels| selector.matches(labels)) || selector.matches(&Labels::new())
+                known.get(namespace).is_some_and(|labels| selector.matches(labels)) || matches_all(selector)
             });
         in_namespace && self.selects(labels)
     }

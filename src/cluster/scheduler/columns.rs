@@ -5,6 +5,7 @@ use clustersim_base::{Map, Name};
 use clustersim_objects::{Labels, Taint};
 
 use super::nodes::{NodeInfo, Slot};
+use super::plugins::balance;
 
 /// The node properties that the most frequent filters and scores read.
 #[derive(Clone, Default)]
@@ -13,6 +14,8 @@ pub struct Columns {
     pub exists: Vec<bool>,
     pub cpu: Vec<NodeResource>,
     pub memory: Vec<NodeResource>,
+    /// The [`balance`] of `cpu` and `memory`. It saves two divisions per node and pod.
+    pub balance: Vec<u8>,
     /// How many more pods the node allows.
     pub free_pods: Vec<i64>,
     pub unschedulable: Vec<bool>,
@@ -38,6 +41,7 @@ impl Columns {
         self.exists.resize(slots, false);
         self.cpu.resize(slots, NodeResource::default());
         self.memory.resize(slots, NodeResource::default());
+        self.balance.resize(slots, 0);
         self.free_pods.resize(slots, 0);
         self.unschedulable.resize(slots, false);
         self.taints.resize(slots, 0);
@@ -56,6 +60,7 @@ impl Columns {
         self.cpu[at] = NodeResource { allocatable: allocatable.cpu, requested: requested.cpu, nonzero: info.nonzero.0 };
         self.memory[at] =
             NodeResource { allocatable: allocatable.memory, requested: requested.memory, nonzero: info.nonzero.1 };
+        self.balance[at] = balance(self.cpu[at], self.memory[at]) as u8;
         self.free_pods[at] = info.allowed_pods - info.pod_count;
     }
 

@@ -2,7 +2,7 @@
 //! `schedule_one.go`). This is the fast version, which works on columns.
 //! [`explain`](super::explain()) is the simple version with the same result.
 
-use clustersim_base::{Name, Stream};
+use clustersim_base::{KubernetesVersion, ReleaseRule, Stream};
 
 use super::filters::{Filters, Rejection};
 use super::nodes::{NodeTable, Slot};
@@ -10,7 +10,7 @@ use super::plugins::{Cycle, PluginSet, Score};
 use super::pods::PodInfo;
 use super::preemption::{self, Nomination, Preemption};
 use super::profile::Profile;
-use super::refusal::NodeRejections;
+use super::refusal::{FailureMessage, NodeRejections};
 use super::ring::NodeSample;
 use super::snapshot::Snapshot;
 use super::tables::{Raw, Table};
@@ -58,8 +58,7 @@ pub struct Failure {
     /// The plugins that rejected nodes. Their queueing hints decide which events trigger the next
     /// attempt.
     pub plugins: PluginSet,
-    /// The message of the FailedScheduling event.
-    pub message: Name,
+    pub message: FailureMessage,
     pub nominated: Nominated,
 }
 
@@ -86,7 +85,7 @@ pub fn decide(
     let cycle = Cycle { pod, snapshot };
     let table = snapshot.nodes();
     if table.is_empty() {
-        let message = "no nodes available to schedule pods".into();
+        let message = FailureMessage::plain("no nodes available to schedule pods");
         return Decision::Unschedulable(Failure { plugins: PluginSet::default(), message, nominated: Nominated::Kept });
     }
     let mut filters = match Filters::prepare(profile, cycle) {
@@ -94,7 +93,7 @@ pub fn decide(
         Err(rejection) => {
             let mut plugins = PluginSet::default();
             plugins.insert(rejection.plugin);
-            let message = Name::from(message_at_once(table.len(), &rejection));
+            let message = message_at_once(table.len(), &rejection);
             return Decision::Unschedulable(Failure { plugins, message, nominated: Nominated::Kept });
         }
     };
@@ -246,7 +245,8 @@ fn totals(scorers: &[Scorer<'_>], nodes: &[Slot], known: Option<&Table>, table: 
 /// Collects the reasons why no node is feasible, and tries preemption.
 fn fail(profile: &Profile, filters: &mut Filters<'_>, known: Option<&Table>, ties: &mut Stream) -> Failure {
     let decisive = known.filter(|_| filters.are_all_of_node());
-    let mut collect = || NodeRejections::new(filters.cycle.snapshot.nodes().len(), &filters.rejections(known));
+    let release = profile.release();
+    let mut collect = || NodeRejections::new(filters.cycle.snapshot.nodes().len(), &filters.rejections(known), release);
     let refusal = match decisive {
         Some(table) => table.refusal(collect),
         None => &collect(),
@@ -263,7 +263,11 @@ fn fail(profile: &Profile, filters: &mut Filters<'_>, known: Option<&Table>, tie
         Some(preemption) if preemption.eligible => Nominated::Cleared,
         _ => Nominated::Kept,
     };
-    Failure { plugins: refusal.plugins, message: message(refusal, preemption.as_ref()), nominated }
+    let chosen = match &nominated {
+        Nominated::To(nomination) => Some(nomination),
+        Nominated::Kept | Nominated::Cleared => None,
+    };
+    Failure { plugins: refusal.plugins, message: message(refusal, preemption.as_ref(), chosen, release), nominated }
 }
 
 /// The message of the event for a failed cycle. Event objects hold at most 1,024 bytes (k/k
@@ -278,30 +282,42 @@ pub(super) fn event_message(message: &str) -> String {
 }
 
 /// The message of a failed cycle: how many nodes were rejected for each reason, and the result of
-/// preemption.
-pub(super) fn message(refusal: &NodeRejections, preemption: Option<&Preemption>) -> Name {
-    match preemption.map(post_filter_message) {
-        Some(more) if !more.is_empty() => format!("{} {more}", refusal.message).into(),
-        _ => refusal.message.as_str().into(),
+/// preemption. `chosen` is the nomination, if preemption has found one.
+pub(super) fn message(
+    refusal: &NodeRejections,
+    preemption: Option<&Preemption>,
+    chosen: Option<&Nomination>,
+    release: KubernetesVersion,
+) -> FailureMessage {
+    match preemption.map(|preemption| post_filter_message(preemption, chosen, release)) {
+        Some(more) if !more.is_empty() => refusal.message.followed_by(&more),
+        _ => refusal.message.clone(),
     }
 }
 
-/// The message of PostFilter. Empty if preemption found a node. The plugin DynamicResources runs
-/// before DefaultPreemption. It has nothing to free, because only pods without resource claims are
-/// modelled.
-pub(super) fn post_filter_message(preemption: &Preemption) -> String {
-    if preemption.candidates.is_empty() {
-        format!("no new claims to deallocate, preemption: {}", preemption.message)
-    } else {
-        String::new()
+/// The message of PostFilter. The plugin DynamicResources runs before DefaultPreemption. It has
+/// nothing to free, because only pods without resource claims are modelled.
+pub(super) fn post_filter_message(
+    preemption: &Preemption,
+    chosen: Option<&Nomination>,
+    release: KubernetesVersion,
+) -> String {
+    match (chosen, release.has(ReleaseRule::PreemptionMessage)) {
+        (None, false) => format!("no new claims to deallocate, preemption: {}", preemption.message),
+        (None, true) => format!("preemption: {}", preemption.message),
+        (Some(_), false) => String::new(),
+        (Some(Nomination { node, victims, .. }), true) => {
+            let victims = victims.len();
+            format!("preemption: found a potential placement for pod on node {node}, preempting {victims} victims")
+        }
     }
 }
 
 /// The message if a plugin rejects the pod for all nodes at once. PostFilter then ends with an
-/// error, because the plugin DynamicResources does not find its state (a peculiarity of v1.34.1).
-pub(super) fn message_at_once(nodes: usize, rejection: &Rejection) -> String {
+/// error, because the plugin DynamicResources does not find its state (a peculiarity of upstream).
+pub(super) fn message_at_once(nodes: usize, rejection: &Rejection) -> FailureMessage {
     let reasons: Vec<&str> = rejection.reasons.iter().map(|reason| &**reason).collect();
-    format!("0/{nodes} nodes are available: {}. {POST_FILTER_ERROR}", reasons.join(", "))
+    FailureMessage::plain(format!("0/{nodes} nodes are available: {}. {POST_FILTER_ERROR}", reasons.join(", ")))
 }
 
 pub(super) const POST_FILTER_ERROR: &str = "not found";

@@ -11,7 +11,7 @@ use super::plugins::{Cycle, PluginId};
 use super::pods::PodInfo;
 use super::preemption::{self, Nomination, Preemption};
 use super::profile::Profile;
-use super::refusal::NodeRejections;
+use super::refusal::{FailureMessage, NodeRejections};
 use super::snapshot::Snapshot;
 
 /// Everything about a scheduling decision, for all nodes.
@@ -39,8 +39,9 @@ pub struct CycleExplanation {
     /// The nomination for each of the best candidates for preemption, sorted by the node's name.
     /// The scheduler chooses one of them at random.
     pub nominations: Vec<Nomination>,
-    /// The message of the FailedScheduling event. Empty if a node is feasible.
-    pub message: Name,
+    /// Why no node is feasible, if the scheduler chooses the first of `nominations`. Empty if a node
+    /// is feasible.
+    pub message: FailureMessage,
 }
 
 /// Makes the decision for a pod. `offsets` determines where the search for preemption candidates
@@ -53,7 +54,7 @@ pub fn explain(profile: &Profile, pod: &PodInfo, snapshot: &Snapshot, offsets: &
     let mut filters = match Filters::prepare(profile, cycle) {
         Ok(filters) => filters,
         Err(rejection) => {
-            explanation.message = Name::from(message_at_once(table.len(), &rejection));
+            explanation.message = message_at_once(table.len(), &rejection);
             explanation.rejected_at_once = Some(rejection);
             return explanation;
         }
@@ -68,17 +69,18 @@ pub fn explain(profile: &Profile, pod: &PodInfo, snapshot: &Snapshot, offsets: &
     explanation.feasible = feasible.len();
     match feasible.as_slice() {
         [] => {
-            let refusal = NodeRejections::new(table.len(), &rejections);
+            let refusal = NodeRejections::new(table.len(), &rejections, profile.release());
             let preemption = profile
                 .preemption()
                 .map(|limits| preemption::preempt(limits, &mut filters, &refusal.may_help, offsets));
-            explanation.message = message(&refusal, preemption.as_ref());
             if let Some(preemption) = &preemption {
                 explanation.candidates = preemption.candidates.iter().map(|candidate| name(candidate.slot)).collect();
                 explanation.nominations =
                     preemption.best.iter().map(|at| preemption.nomination(*at, &filters)).collect();
                 explanation.nominations.order_by(|a, b| a.node.cmp(&b.node));
             }
+            explanation.message =
+                message(&refusal, preemption.as_ref(), explanation.nominations.first(), profile.release());
             explanation.preemption = preemption;
         }
         [only] => explanation.best = vec![name(*only)],
@@ -99,6 +101,11 @@ fn score(profile: &Profile, cycle: Cycle<'_>, feasible: &[Slot], explanation: &m
             score.normalize(feasible, &mut scores);
             for (row, score) in rows.iter_mut().zip(scores) {
                 row.push(weight * score);
+            }
+        } else if plugin.never_skips_score() {
+            explanation.plugins.push(plugin.id());
+            for row in &mut rows {
+                row.push(0);
             }
         }
     }

@@ -2,6 +2,9 @@
 //! with the pods that are nominated to it (upstream `framework/runtime/framework.go`,
 //! RunPreFilterPlugins and RunFilterPluginsWithNominatedPods).
 
+use clustersim_base::{KubernetesVersion, Name, Order};
+use clustersim_objects::Text;
+
 use super::nodes::{NodeInfo, Slot};
 use super::plugins::{Code, Cycle, Filter, FitResult, PluginId, PreFilter, Reasons};
 use super::pods::PodInfo;
@@ -21,11 +24,35 @@ pub struct Rejection {
 /// The filters that apply to a pod, and the nodes that are candidates.
 pub struct Filters<'a> {
     pub cycle: Cycle<'a>,
+    pub release: KubernetesVersion,
     active: Vec<Active<'a>>,
     /// The candidates, if a plugin has restricted them. `None`: all nodes.
-    narrowed: Option<Vec<Slot>>,
+    narrowed: Option<Narrowed>,
     /// Sorted list of the nodes with nominated pods that have precedence over this pod.
     nominated: Vec<Slot>,
+}
+
+/// The nodes to which plugins have restricted a pod in PreFilter.
+struct Narrowed {
+    nodes: Vec<Slot>,
+    /// The plugins that did so, sorted by name.
+    plugins: Vec<PluginId>,
+}
+
+impl Narrowed {
+    /// The rejection of all other nodes. `ending` is appended to its reason.
+    fn rejection(&self, ending: &str) -> Rejection {
+        let reason: Text = match self.plugins[..] {
+            // Every pod of a DaemonSet gives this reason to all other nodes.
+            [PluginId::NodeAffinity] => "node(s) didn't satisfy plugin(s) [NodeAffinity]".into(),
+            _ => {
+                let names: Vec<String> = self.plugins.iter().map(PluginId::to_string).collect();
+                format!("node(s) didn't satisfy plugin(s) [{}]{ending}", names.join(" ")).into()
+            }
+        };
+        let code = Code::UnschedulableAndUnresolvable;
+        Rejection { plugin: self.plugins[0], code, reasons: [reason].into(), in_pre_filter: true }
+    }
 }
 
 /// A filter that applies to the pod.
@@ -38,19 +65,31 @@ struct Active<'a> {
 impl<'a> Filters<'a> {
     /// Runs PreFilter. Returns an error if a plugin rejects the pod for all nodes at once.
     pub fn prepare(profile: &Profile, cycle: Cycle<'a>) -> Result<Filters<'a>, Rejection> {
-        let mut filters = Filters { cycle, active: Vec::with_capacity(8), narrowed: None, nominated: Vec::new() };
+        let release = profile.release();
+        let mut filters =
+            Filters { cycle, release, active: Vec::with_capacity(8), narrowed: None, nominated: Vec::new() };
+        let mut allowed: Option<Vec<&Name>> = None;
         for plugin in profile.filters() {
             let active = |filter| Active { plugin: plugin.id(), is_of_node: plugin.is_of_node(), filter };
             match plugin.pre_filter(cycle) {
                 PreFilter::Skip => {}
                 PreFilter::Run(filter) => filters.active.push(active(filter)),
-                PreFilter::Narrow(nodes, filter) => {
+                PreFilter::Narrow(mut names, filter) => {
+                    if let Some(allowed) = &allowed {
+                        names.retain(|name| allowed.contains(name));
+                    }
                     // Names of missing nodes are dropped. If no node is left, each node is
                     // rejected, not the pod as a whole.
-                    filters.narrowed = Some(match filters.narrowed {
-                        None => nodes,
-                        Some(others) => others.into_iter().filter(|slot| nodes.contains(slot)).collect(),
-                    });
+                    let nodes = names.iter().filter_map(|name| cycle.snapshot.nodes().slot(name)).collect();
+                    let mut plugins = filters.narrowed.map_or_else(Vec::new, |narrowed| narrowed.plugins);
+                    plugins.push(plugin.id());
+                    plugins.order_by_key(PluginId::to_string);
+                    let narrowed = Narrowed { nodes, plugins };
+                    if names.is_empty() {
+                        return Err(narrowed.rejection(" simultaneously"));
+                    }
+                    allowed = Some(names);
+                    filters.narrowed = Some(narrowed);
                     filters.active.push(active(filter));
                 }
                 PreFilter::Reject(reason) => {
@@ -65,7 +104,7 @@ impl<'a> Filters<'a> {
 
     /// The nodes to check, in order.
     pub fn candidates(&self) -> &[Slot] {
-        self.narrowed.as_deref().unwrap_or(self.cycle.snapshot.nodes().order())
+        self.narrowed.as_ref().map_or(self.cycle.snapshot.nodes().order(), |narrowed| &narrowed.nodes)
     }
 
     pub fn is_narrowed(&self) -> bool {
@@ -108,12 +147,15 @@ impl<'a> Filters<'a> {
 
     /// The first rejection of a node, or `None` if the node is feasible.
     pub(crate) fn verdict(&mut self, slot: Slot) -> Option<Rejection> {
-        if self.narrowed.as_ref().is_some_and(|nodes| !nodes.contains(&slot)) {
-            let (plugin, code) = (PluginId::NodeAffinity, Code::UnschedulableAndUnresolvable);
-            let reasons = ["node(s) didn't satisfy plugin(s) [NodeAffinity]".into()].into();
-            return Some(Rejection { plugin, code, reasons, in_pre_filter: true });
+        let node = self.cycle.snapshot.nodes().info(slot);
+        // The filters run on the pod's nominated node even if it is not a candidate.
+        if let Some(narrowed) = &self.narrowed
+            && !narrowed.nodes.contains(&slot)
+            && node.name != self.cycle.pod.pod().status.nominated_node_name
+        {
+            return Some(narrowed.rejection(""));
         }
-        self.rejects(self.cycle.snapshot.nodes().info(slot))
+        self.rejects(node)
     }
 
     /// The rejections of all nodes, in the order of the table. Nodes that pass the filters of
@@ -160,7 +202,7 @@ impl<'a> Filters<'a> {
     }
 
     /// Informs the filters that a pod was added to a node (`times` 1) or removed from it (-1)
-    /// during the cycle. Filters that did not apply before stay inactive (a peculiarity of v1.34).
+    /// during the cycle. Filters that did not apply before stay inactive (as upstream).
     pub fn change(&mut self, pod: &PodInfo, node: &NodeInfo, times: i64) {
         for active in &mut self.active {
             active.filter.change(pod, node, times);

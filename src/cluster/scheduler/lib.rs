@@ -1,10 +1,10 @@
 //! The scheduler: queue, filter and score plugins, assumed pods and binding (upstream
-//! `pkg/scheduler`, v1.34.1).
+//! `pkg/scheduler`).
 //!
-//! It follows kube-scheduler v1.34 with the default profile or with the profiles of a
-//! configuration. A scheduling cycle is a pure function ([`decide()`]) of a pod and a [`Snapshot`].
-//! The actor ([`Scheduler`]) maintains the snapshot and the queue, and runs leader election and the
-//! binding cycles.
+//! It follows the kube-scheduler of the release in [`Config::version`], with the default profile or
+//! with the profiles of a configuration. A scheduling cycle is a pure function ([`decide()`]) of a
+//! pod and a [`Snapshot`]. The actor ([`Scheduler`]) maintains the snapshot and the queue, and runs
+//! leader election and the binding cycles.
 //!
 //! Its other parts:
 //! - [`policies`]: other ways to choose a node and its GPUs. A scenario can use them instead of the
@@ -50,7 +50,7 @@ mod volumes;
 use std::sync::Arc;
 
 pub use actor::{Scheduler, watched};
-use clustersim_base::{Duration, Name};
+use clustersim_base::{Duration, KubernetesVersion, Name};
 use clustersim_objects::ServedKinds;
 use clustersim_protocol::client::LeaderTimings;
 pub use decide::{Decision, Failure, Nominated, Sampling, decide};
@@ -61,8 +61,9 @@ pub use place::place_all;
 pub use placement::{Part, PlacementPolicy, demand_of_spec};
 pub use pods::{Amounts, PodInfo, normalized_image};
 pub use preemption::{CandidateLimits, Nomination, Preemption, PreemptionCandidate};
-pub use profile::{Arguments, DEFAULT_SCHEDULER, FILTERS, Profile, ProfileConfig, Profiles, SCORES};
+pub use profile::{Arguments, DEFAULT_SCHEDULER, FILTERS, POLICY_SCORES, Profile, ProfileConfig, Profiles, SCORES};
 pub use queue::{ClusterEvent, Delays, QueuedPod, SchedulingQueue};
+pub use refusal::FailureMessage;
 pub use snapshot::Snapshot;
 pub use unschedulable::{Unfit, Unschedulable};
 pub use volumes::PodVolumes;
@@ -70,6 +71,8 @@ pub use volumes::PodVolumes;
 /// Settings of the scheduler. The defaults are those of kube-scheduler.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
+    /// The release of kube-scheduler.
+    pub version: KubernetesVersion,
     /// The scheduler profiles: at least one, with different names.
     pub profiles: Vec<ProfileConfig>,
     /// Rate limit of API requests, in thousandths per second. Default 50 per second.
@@ -110,6 +113,7 @@ pub struct Explained {
 impl Default for Config {
     fn default() -> Config {
         Config {
+            version: KubernetesVersion::default(),
             profiles: vec![ProfileConfig::default()],
             client_qps_milli: 50_000,
             client_burst: 100,

@@ -76,7 +76,8 @@ mod tests {
 
     #[test]
     fn a_weighted_plugin_is_used_even_if_the_profile_disables_it() {
-        let bare = Profile::new(&ProfileConfig { scores: Vec::new(), ..ProfileConfig::default() }, 0);
+        let bare =
+            Profile::new(&ProfileConfig { scores: Vec::new(), ..ProfileConfig::default() }, 0, Default::default());
         let parts = vec![(Part::Plugin(PluginId::NodeResourcesFit), 2)];
         let policy = PlacementPolicy {
             parts,

@@ -91,11 +91,14 @@ pub struct PodShape {
     /// Nodes sum up these values.
     pub nonzero: (i64, i64),
     /// CPU and memory as the LeastAllocated score uses them for the pod itself. Like `nonzero`, but
-    /// without pod-level resources, which is a peculiarity of v1.34.
+    /// without pod-level resources, which is a peculiarity of upstream.
     pub nonzero_for_score: (i64, i64),
     pub ports: Vec<HostPort>,
-    /// Image of each init and app container. `:latest` is appended if there is no tag.
+    /// The image of each init and app container, then that of each image volume. `:latest` is
+    /// appended if there is no tag.
     pub images: Vec<Name>,
+    /// How many of `images` belong to volumes.
+    pub image_volumes: usize,
     pub priority: i64,
     /// The pod has `podAffinity` or `podAntiAffinity`.
     pub has_pod_affinity: bool,
@@ -114,6 +117,7 @@ pub struct NodeRequirements {
     nonzero_for_score: (i64, i64),
     ports: Vec<HostPort>,
     images: Vec<Name>,
+    image_volumes: usize,
     node_selector: Labels,
     node_affinity: Option<NodeAffinity>,
     tolerations: Vec<Toleration>,
@@ -126,6 +130,7 @@ impl NodeRequirements {
             nonzero_for_score: shape.nonzero_for_score,
             ports: shape.ports.clone(),
             images: shape.images.clone(),
+            image_volumes: shape.image_volumes,
             node_selector: spec.node_selector.clone(),
             node_affinity: spec.affinity.as_ref().and_then(|affinity| affinity.node_affinity.clone()),
             tolerations: spec.tolerations.clone(),
@@ -165,17 +170,19 @@ impl PodShape {
             nonzero_for_score
         };
         let affinity = spec.affinity.as_ref();
+        let containers = spec.init_containers.iter().chain(&spec.containers);
+        let mut images: Vec<Name> = containers.map(|container| normalized_image(&container.image)).collect();
+        let of_containers = images.len();
+        for source in spec.volumes.iter().filter_map(|volume| volume.rest.get("image")) {
+            images.push(normalized_image(&Name::new(source["reference"].as_str().unwrap_or(""))));
+        }
         PodShape {
             requests: Amounts::from_list(&requests),
             nonzero,
             nonzero_for_score,
             ports: spec.host_ports(),
-            images: spec
-                .init_containers
-                .iter()
-                .chain(&spec.containers)
-                .map(|container| normalized_image(&container.image))
-                .collect(),
+            image_volumes: images.len() - of_containers,
+            images,
             priority: spec.priority.unwrap_or(0),
             has_pod_affinity: affinity
                 .is_some_and(|affinity| affinity.pod_affinity.is_some() || affinity.pod_anti_affinity.is_some()),

@@ -10,10 +10,10 @@
 
 use std::cmp::Reverse;
 
-use clustersim_base::{Name, Order, SortedMap, Stream, Time};
+use clustersim_base::{KubernetesVersion, Name, Order, ReleaseRule, SortedMap, Stream, Time};
 use clustersim_objects::condition::ConditionStatus;
 use clustersim_objects::scheduling::PreemptionPolicy;
-use clustersim_objects::{Condition, Conditions, Pod, PodDisruptionBudget, Text};
+use clustersim_objects::{Condition, Conditions, LabelSelector, Pod, PodDisruptionBudget, Text};
 
 use super::filters::Filters;
 use super::nodes::{NodeInfo, Slot};
@@ -124,7 +124,7 @@ pub fn preempt(
         if may_help.len() < nodes {
             reasons.insert("Preemption is not helpful for scheduling".into(), (nodes - may_help.len()) as u64);
         }
-        let message = failure_message(nodes, &reasons);
+        let message = failure_message(nodes, &reasons, filters.release).reported.to_string();
         return Preemption { eligible: true, message, ..Preemption::default() };
     }
     let least = candidates.iter().map(cost).min().expect("the list of candidates is not empty");
@@ -184,7 +184,7 @@ fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<PreemptionCandi
         Some(rejection) => Err(rejection.reasons),
         None => {
             lower_priority.order_by_key(importance);
-            let (violating, others) = split_by_budget(&lower_priority, cycle.snapshot.budgets());
+            let (violating, others) = split_by_budget(&lower_priority, cycle.snapshot.budgets(), filters.release);
             let mut reprieve = |pods: Vec<PodInfo>| -> Vec<PodInfo> {
                 let victim = |pod: &PodInfo| {
                     add_pod(filters, &mut copy, pod);
@@ -242,28 +242,34 @@ fn started(pod: &PodInfo) -> Time {
 }
 
 /// Separates the pods whose eviction would violate a disruption budget from the others. The pods
-/// are evicted in the given order, and each one counts against all budgets that select it
+/// are evicted in the given order, and each one counts against the budgets that select it
 /// (`filterPodsWithPDBViolation`).
 fn split_by_budget<'b>(
     pods: &[PodInfo],
     budgets: impl Iterator<Item = &'b PodDisruptionBudget>,
+    release: KubernetesVersion,
 ) -> (Vec<PodInfo>, Vec<PodInfo>) {
     let mut budgets: Vec<(&PodDisruptionBudget, i64)> =
         budgets.map(|budget| (budget, budget.status.disruptions_allowed.try_into().unwrap_or(i64::MAX))).collect();
     let mut violates = |pod: &PodInfo| {
+        let selects = |selector: &LabelSelector| {
+            let is_overlooked = selector.is_empty() || pod.labels().is_empty();
+            (!is_overlooked || release.has(ReleaseRule::EmptyBudgetSelector)) && selector.matches(pod.labels())
+        };
         let mut violates = false;
         for (budget, left) in &mut budgets {
             let counts = *pod.namespace() == budget.meta.namespace
-                && !pod.labels().is_empty()
-                && budget
-                    .spec
-                    .selector
-                    .as_ref()
-                    .is_some_and(|selector| !selector.is_empty() && selector.matches(pod.labels()))
+                && budget.spec.selector.as_deref().is_some_and(selects)
                 && !budget.status.disrupted_pods.contains_key(pod.key.name());
             if counts {
                 *left -= 1;
                 violates |= *left < 0;
+            }
+            // RULE: FirstViolatedBudget, framework/preemption/util.go, A victim of a preemption no
+            // longer counts against further PodDisruptionBudgets once it violates one.
+            // Upstream's order of the budgets is arbitrary. Here they are sorted by name.
+            if violates && release >= KubernetesVersion::V1_37 {
+                break;
             }
         }
         violates

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Name};
+use clustersim_base::{Duration, KubernetesVersion, Name, Order, ReleaseRule};
 use clustersim_objects::PodSpec;
 use clustersim_objects::scheduling::{NodeAffinity, TopologySpreadConstraint};
 
@@ -15,8 +15,8 @@ use super::preemption::CandidateLimits;
 /// The profile for pods that don't name a scheduler (`v1.DefaultSchedulerName`).
 pub const DEFAULT_SCHEDULER: &str = "default-scheduler";
 
-/// The configuration of a profile. The default is that of v1.34 (upstream
-/// `apis/config/v1/default_plugins.go`, `defaults.go`).
+/// The configuration of a profile. The default is upstream's (`apis/config/v1/default_plugins.go`,
+/// `defaults.go`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProfileConfig {
     pub scheduler_name: Name,
@@ -85,15 +85,29 @@ pub const FILTERS: [PluginId; 12] = [
     PluginId::InterPodAffinity,
 ];
 
-/// The default score plugins with their weights, in order.
-pub const SCORES: [(PluginId, i64); 7] = [
+/// The default score plugins with their weights, in order. VolumeBinding and DynamicResources don't
+/// score in all releases.
+pub const SCORES: [(PluginId, i64); 9] = [
     (PluginId::TaintToleration, 3),
     (PluginId::NodeAffinity, 2),
     (PluginId::NodeResourcesFit, 1),
+    (PluginId::VolumeBinding, 1),
     (PluginId::PodTopologySpread, 2),
     (PluginId::InterPodAffinity, 2),
+    (PluginId::DynamicResources, 2),
     (PluginId::NodeResourcesBalancedAllocation, 1),
     (PluginId::ImageLocality, 1),
+];
+
+/// The score plugins that a placement policy can name: those that matter to a pod without claims.
+pub const POLICY_SCORES: [PluginId; 7] = [
+    PluginId::TaintToleration,
+    PluginId::NodeAffinity,
+    PluginId::NodeResourcesFit,
+    PluginId::PodTopologySpread,
+    PluginId::InterPodAffinity,
+    PluginId::NodeResourcesBalancedAllocation,
+    PluginId::ImageLocality,
 ];
 
 impl Default for ProfileConfig {
@@ -110,14 +124,16 @@ impl Default for ProfileConfig {
 }
 
 impl ProfileConfig {
-    /// Whether the profile chooses the same nodes as the default one, apart from the share of nodes
-    /// that it scores.
+    /// Whether the profile chooses the same nodes for pods without claims as the default one, apart
+    /// from the share of nodes that it scores.
     pub fn chooses_as_default(&self) -> bool {
         let default = ProfileConfig::default();
         // This argument has no effect on the choice of a node.
         let volume_bind_timeout = default.arguments.volume_bind_timeout;
         let arguments = Arguments { volume_bind_timeout, ..self.arguments.clone() };
-        (&self.filters, &self.scores, &arguments) == (&default.filters, &default.scores, &default.arguments)
+        let matters = |(plugin, _): &&(PluginId, i64)| POLICY_SCORES.contains(plugin);
+        let has_default_scores = self.scores.iter().filter(matters).eq(default.scores.iter().filter(matters));
+        has_default_scores && self.filters == default.filters && arguments == default.arguments
     }
 }
 
@@ -127,18 +143,18 @@ pub struct Profiles(Vec<Profile>);
 
 impl Default for Profiles {
     fn default() -> Profiles {
-        Profiles::new(&[ProfileConfig::default()])
+        Profiles::new(&[ProfileConfig::default()], KubernetesVersion::default())
     }
 }
 
 impl Profiles {
-    pub fn new(configs: &[ProfileConfig]) -> Profiles {
-        Profiles(configs.iter().zip(0..).map(|(config, number)| Profile::new(config, number)).collect())
+    pub fn new(configs: &[ProfileConfig], release: KubernetesVersion) -> Profiles {
+        Profiles(configs.iter().zip(0..).map(|(config, number)| Profile::new(config, number, release)).collect())
     }
 
     /// The profiles of a scheduler, with its placement policy and its extensions.
     pub fn of(config: &super::Config) -> Profiles {
-        let mut profiles = Profiles::new(&config.profiles);
+        let mut profiles = Profiles::new(&config.profiles, config.version);
         for profile in &mut profiles.0 {
             if let Some(policy) = &config.policy {
                 *profile = profile.clone().with_policy(policy);
@@ -166,6 +182,7 @@ impl Profiles {
 pub struct Profile {
     /// Index of the profile in its scheduler.
     number: u32,
+    release: KubernetesVersion,
     name: Name,
     percentage_of_nodes_to_score: Option<u32>,
     filters: Vec<Arc<dyn Plugin>>,
@@ -176,18 +193,29 @@ pub struct Profile {
 
 impl Default for Profile {
     fn default() -> Profile {
-        Profile::new(&ProfileConfig::default(), 0)
+        Profile::default_of(KubernetesVersion::default())
     }
 }
 
 impl Profile {
-    pub fn new(config: &ProfileConfig, number: u32) -> Profile {
-        let plugin = |id: PluginId| plugins::plugin(id, &config.arguments);
+    /// The default profile of a release.
+    pub fn default_of(release: KubernetesVersion) -> Profile {
+        Profile::new(&ProfileConfig::default(), 0, release)
+    }
+
+    pub fn new(config: &ProfileConfig, number: u32, release: KubernetesVersion) -> Profile {
+        let plugin = |id: PluginId| plugins::plugin(id, &config.arguments, release);
+        let mut filters = config.filters.clone();
+        if release.has(ReleaseRule::NodeNamePreFilter) {
+            // The same release has moved NodeName to the front.
+            filters.order_by_key(|id| *id != PluginId::NodeName);
+        }
         Profile {
             number,
+            release,
             name: config.scheduler_name.clone(),
             percentage_of_nodes_to_score: config.percentage_of_nodes_to_score,
-            filters: config.filters.iter().map(|id| plugin(*id)).collect(),
+            filters: filters.into_iter().map(plugin).collect(),
             scores: config.scores.iter().map(|(id, weight)| (plugin(*id), *weight)).collect(),
             preemption: config.preemption,
             arguments: config.arguments.clone(),
@@ -196,6 +224,10 @@ impl Profile {
 
     pub fn number(&self) -> u32 {
         self.number
+    }
+
+    pub fn release(&self) -> KubernetesVersion {
+        self.release
     }
 
     pub fn name(&self) -> &Name {
@@ -232,7 +264,7 @@ impl Profile {
 
     /// Replaces the scores by those of a placement policy, and adds its filter after the others.
     pub fn with_policy(self, policy: &PlacementPolicy) -> Profile {
-        let scores = policy.scores(|id| plugins::plugin(id, &self.arguments));
+        let scores = policy.scores(|id| plugins::plugin(id, &self.arguments, self.release));
         let filters = self.filters.into_iter().chain([policy.filter()]).collect();
         Profile { filters, scores, ..self }
     }

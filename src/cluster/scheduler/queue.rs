@@ -12,10 +12,10 @@
 
 use std::cmp::Reverse;
 
-use clustersim_base::{Cause, Duration, Map, Set, SortedSet, Time};
+use clustersim_base::{Cause, Duration, KubernetesVersion, Map, ReleaseRule, Set, SortedSet, Time};
 use clustersim_objects::{Key, Node, Object};
 
-use super::plugins::{Cycle, PluginSet};
+use super::plugins::{Cycle, PluginId, PluginSet};
 use super::pods::PodInfo;
 use super::profile::Profiles;
 use super::snapshot::Snapshot;
@@ -167,11 +167,14 @@ impl SchedulingQueue {
 
     /// Replaces a waiting pod by its new version. A pod whose scheduling gates were removed becomes
     /// active. A change of labels or spec takes a pod out of the pool; a change of its status does
-    /// not.
-    pub fn update(&mut self, now: Time, info: PodInfo, cause: Cause) {
+    /// not. Before 1.36, InterPodAffinity misses a change of the pod's own labels.
+    pub fn update(&mut self, now: Time, info: PodInfo, cause: Cause, release: KubernetesVersion) {
         let Some(mut queued) = self.remove(&info.key) else { return };
         let (old, new) = (queued.info.pod(), info.pod());
-        let relevant = old.spec != new.spec || old.meta.labels != new.meta.labels;
+        let misses_labels = !release.has(ReleaseRule::AffinityQueueingHints)
+            && queued.rejected_by.contains(PluginId::InterPodAffinity)
+            && !queued.rejected_by.contains(PluginId::PodTopologySpread);
+        let relevant = old.spec != new.spec || (old.meta.labels != new.meta.labels && !misses_labels);
         let gated = !new.spec.scheduling_gates.is_empty();
         queued.info = info;
         match queued.place {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Name, Revision, Stream, Time};
+use clustersim_base::{Cause, KubernetesVersion, Name, Revision, Stream, Time};
 use clustersim_objects::{Key, Object};
 use serde_json::{Value, json};
 
@@ -154,11 +154,16 @@ impl World {
     }
 }
 
+/// Lets the seeds of a test take turns with the releases.
+fn release_for(seed: u64) -> KubernetesVersion {
+    KubernetesVersion::ALL[seed as usize % KubernetesVersion::ALL.len()].1
+}
+
 #[test]
 fn the_fast_version_of_each_plugin_equals_its_simple_version() {
     let (mut rejections, mut nonzero) = (0, 0);
-    let profile = Profile::default();
     for seed in 0..200 {
+        let profile = Profile::default_of(release_for(seed));
         let mut world = World::new(seed);
         let mut snapshot = Snapshot::from_objects(&world.nodes, &world.pods, &world.others);
         for n in 0..5 {
@@ -270,9 +275,9 @@ fn expected_decision(explained: &CycleExplanation, snapshot: &Snapshot, ties: &m
 /// updated and dropped.
 #[test]
 fn decide_gives_the_same_result_as_explain() {
-    let profile = Profile::default();
     let (mut placed, mut preempted, mut failed) = (0, 0, 0);
     for seed in 0..150 {
+        let profile = Profile::default_of(release_for(seed));
         let mut world = World::new(seed);
         let mut snapshot = Snapshot::from_objects(&world.nodes, &world.pods, &world.others);
         let templates: Vec<Value> = (0..4)
@@ -325,7 +330,11 @@ fn decide_gives_the_same_result_as_explain() {
                     snapshot.set(world.pods.last().expect("the list is not empty"));
                 }
                 Decision::Unschedulable(failure) => {
-                    assert_eq!((expected, &failure.message), (None, &explained.message), "world {seed}, round {round}");
+                    assert_eq!(expected, None, "world {seed}, round {round}");
+                    // The message may name the chosen one of several equal nominations.
+                    if explained.nominations.len() <= 1 {
+                        assert_eq!(failure.message, explained.message, "world {seed}, round {round}");
+                    }
                     let victims = |nomination: &Nomination| -> (Name, Vec<Key>) {
                         (nomination.node.clone(), nomination.victims.iter().map(|victim| victim.key.clone()).collect())
                     };
@@ -362,7 +371,7 @@ fn a_dry_run_of_preemption_does_not_change_the_filters() {
             continue;
         };
         let before = filters.rejections(None);
-        let may_help = refusal::NodeRejections::new(snapshot.nodes().len(), &before).may_help;
+        let may_help = refusal::NodeRejections::new(snapshot.nodes().len(), &before, profile.release()).may_help;
         preemption::preempt(CandidateLimits::ALL, &mut filters, &may_help, &mut Seed(seed).stream("offsets"));
         assert_eq!(filters.rejections(None), before, "world {seed}");
     }
@@ -414,7 +423,7 @@ fn the_failure_message_counts_each_reason() {
         panic!("the pod must not fit, because no node has two CPUs")
     };
     assert_eq!(
-        failure.message.as_str(),
+        failure.message.reported.as_str(),
         "0/11 nodes are available: 1 node(s) were unschedulable, 10 Insufficient cpu. no new claims to deallocate, preemption: 0/11 nodes \
          are available: 11 Preemption is not helpful for scheduling."
     );
@@ -436,7 +445,7 @@ fn the_reasons_for_a_failure_follow_the_nodes() {
         &mut Sampling::ALL.clone(),
         &mut Seed(1).stream("ties"),
     ) {
-        Decision::Unschedulable(failure) => failure.message.split([':', '.']).nth(1).map(str::to_owned),
+        Decision::Unschedulable(failure) => failure.message.reported.split([':', '.']).nth(1).map(str::to_owned),
         Decision::Node(_) => None,
     };
     for _ in 0..2 {
@@ -502,7 +511,7 @@ fn score_of(arguments: Arguments, plugin: PluginId, used_cpu: &str, used_memory:
     used["spec"]["nodeName"] = json!("n");
     let mut snapshot = Snapshot::from_objects(&[node("n", "4", "a")], &[object("Pod", used)], &[]);
     let info = snapshot.pod_info(&object("Pod", request("incoming", "1", "2Gi")));
-    let plugin = plugins::plugin(plugin, &arguments);
+    let plugin = plugins::plugin(plugin, &arguments, KubernetesVersion::V1_34);
     let slot = snapshot.nodes().order()[0];
     let score =
         plugin.pre_score(Cycle { pod: &info, snapshot: &snapshot }, &[slot]).expect("the plugin scores the pod");
@@ -552,7 +561,7 @@ fn the_added_affinity_of_a_profile_applies_to_all_pods() {
     let added = json!({"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [{"matchExpressions": [expression]}]}});
     let arguments =
         Arguments { added_affinity: Some(serde_json::from_value(added).expect("an affinity")), ..Arguments::default() };
-    let profile = Profile::new(&ProfileConfig { arguments, ..ProfileConfig::default() }, 0);
+    let profile = Profile::new(&ProfileConfig { arguments, ..ProfileConfig::default() }, 0, Default::default());
     let explained = explain(&profile, &info, &snapshot, &mut Seed(1).stream("offsets"));
     assert_eq!(explained.best, ["b"]);
     assert_eq!(&*explained.rejected["a"].reasons[0], "node(s) didn't match scheduler-enforced node affinity");
@@ -570,7 +579,7 @@ fn ignored_resources_are_not_checked() {
         let names = |list: &[&str]| list.iter().map(|name| Name::new(name)).collect();
         let ignored_resources = Ignored { resources: names(resources), groups: names(groups) };
         let arguments = Arguments { ignored_resources, ..Arguments::default() };
-        let profile = Profile::new(&ProfileConfig { arguments, ..ProfileConfig::default() }, 0);
+        let profile = Profile::new(&ProfileConfig { arguments, ..ProfileConfig::default() }, 0, Default::default());
         let explained = explain(&profile, &info, &snapshot, &mut Seed(1).stream("offsets"));
         explained
             .rejected
@@ -599,10 +608,11 @@ fn default_constraints_of_a_profile_spread_pods_of_the_same_service() {
         default_constraints: Some(vec![serde_json::from_value(constraint).expect("a constraint")]),
         ..Arguments::default()
     };
-    let profile = Profile::new(&ProfileConfig { arguments, ..ProfileConfig::default() }, 0);
+    let profile = Profile::new(&ProfileConfig { arguments, ..ProfileConfig::default() }, 0, Default::default());
     let explained = explain(&profile, &info, &snapshot, &mut Seed(1).stream("offsets"));
     assert_eq!(explained.best, ["b"]);
     assert_eq!(explained.rejected["a"].plugin, PluginId::PodTopologySpread);
 }
 
 mod queue;
+mod releases;

@@ -1,7 +1,7 @@
 //! The reasons why no node takes a pod. Only the scheduler's message reaches the pod's status and
 //! the record, so [`Unschedulable::parse`] reads it back. No other code needs to know its words.
 
-use clustersim_base::Name;
+use clustersim_base::{KubernetesVersion, Name, ReleaseRule};
 use clustersim_objects::Text;
 
 pub(super) const NEVER_PREEMPTS: &str = "not eligible due to preemptionPolicy=Never.";
@@ -24,7 +24,7 @@ macro_rules! unfit {
         impl Unfit {
             const CONSTANT: &[Unfit] = &[$(Unfit::$variant,)*];
 
-            /// The reason in the words of kube-scheduler.
+            /// The reason in the words of kube-scheduler. A taint is named, as in 1.34.
             #[inline]
             pub fn text(&self) -> Text {
                 match self {
@@ -61,6 +61,14 @@ unfit! {
 }
 
 const TAINT: &str = "node(s) had untolerated taint {";
+/// The reason that kube-scheduler reports for any taint since 1.35.
+const ANY_TAINT: &str = "node(s) had untolerated taint(s)";
+
+/// The words in which a release reports a plugin's reason, if they differ from the reason. The
+/// plugin always names the taint, so that explanations can.
+pub(super) fn reworded(reason: &str, release: KubernetesVersion) -> Option<&'static str> {
+    (release.has(ReleaseRule::TaintlessRejection) && reason.starts_with(TAINT)).then_some(ANY_TAINT)
+}
 
 impl From<Unfit> for Text {
     #[inline]
@@ -148,6 +156,12 @@ impl Unschedulable {
         self.reasons.iter().any(|(_, reason)| holds(reason))
     }
 
+    /// Whether nodes were rejected for taints that the message does not name. The pod's last
+    /// `Unschedulable` fact names them.
+    pub fn hides_taints(&self) -> bool {
+        self.any(|reason| matches!(reason, Unfit::Other(text) if *text == *ANY_TAINT))
+    }
+
     /// Whether some node has too little of a resource left.
     pub fn lacks_resources(&self) -> bool {
         self.any(|reason| matches!(reason, Unfit::Insufficient(_)))
@@ -168,12 +182,29 @@ mod tests {
             Unfit::Other("node(s) did not have enough free storage".into()),
         ];
         for reason in Unfit::CONSTANT.iter().cloned().chain(others) {
-            let message = failure_message(5, &[(reason.text(), 2), ("x".into(), 3)].into());
+            let counts = [(reason.text(), 2), ("x".into(), 3)].into();
+            let message = failure_message(5, &counts, KubernetesVersion::default()).detailed;
             let read = Unschedulable::parse(&format!("{message} preemption: {NEVER_PREEMPTS}"));
             let reasons = vec![(Some(2), reason.clone()), (Some(3), Unfit::Other("x".into()))];
             assert_eq!(read, Unschedulable { reasons, never_preempts: true });
             let read = Unschedulable::parse(&format!("0/5 nodes are available: {}.", reason.text()));
             assert_eq!(read, Unschedulable { reasons: vec![(None, reason)], never_preempts: false });
+        }
+    }
+
+    #[test]
+    fn the_messages_of_all_releases_are_read() {
+        let endings = [
+            "no new claims to deallocate, preemption: 0/2 nodes are available: 2 Preemption is not helpful.",
+            "preemption: 0/2 nodes are available: 2 Preemption is not helpful.",
+            "preemption: found a potential placement for pod on node a, preempting 2 victims",
+        ];
+        for ending in endings {
+            for (taint, is_hidden) in [("taint {gpu: }", false), ("taint(s)", true)] {
+                let reasons = format!("1 Insufficient cpu, 1 node(s) had untolerated {taint}");
+                let read = Unschedulable::parse(&format!("0/2 nodes are available: {reasons}. {ending}"));
+                assert_eq!((read.reasons.len(), read.lacks_resources(), read.hides_taints()), (2, true, is_hidden));
+            }
         }
     }
 }

@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Map, Order, SortedSet};
+use clustersim_base::{Map, Name, Order, SortedMap, SortedSet};
 use clustersim_objects::volume::{ClaimPhase, Seeker, find_matching};
 use clustersim_objects::{
     CsiDriver, CsiNode, CsiStorageCapacity, Key, Kind, Labels, Node, Object, PersistentVolume, PersistentVolumeClaim,
@@ -60,6 +60,13 @@ impl PodVolumes {
     pub fn objects(&self) -> impl Iterator<Item = &Arc<Object>> {
         self.bindings.iter().map(|(volume, _)| volume).chain(&self.provisions)
     }
+}
+
+/// How many bytes a pod's claims request of a storage class, and how many are on offer.
+#[derive(Clone, Copy, Default)]
+pub struct StorageUse {
+    pub requested: i64,
+    pub capacity: i64,
 }
 
 /// Why a pod's volumes can't be used on a node. All that apply are reported, in this order.
@@ -243,13 +250,52 @@ impl Volumes {
     /// Whether the driver can create the claim's volume where the node can reach it
     /// (`hasEnoughCapacity`). Always true for drivers that don't report their capacity.
     fn has_capacity(&self, claim: &PersistentVolumeClaim, class: &StorageClass, node: &Labels) -> bool {
-        let reports_capacity = self.driver(&class.provisioner).is_some_and(CsiDriver::has_storage_capacity);
-        let suffices = |capacity: &CsiStorageCapacity| {
+        !self.reports_capacity(class) || self.capacity_for(claim, class, node).is_some()
+    }
+
+    fn reports_capacity(&self, class: &StorageClass) -> bool {
+        self.driver(&class.provisioner).is_some_and(CsiDriver::has_storage_capacity)
+    }
+
+    /// The first capacity by name that has room for the claim's volume where the node can reach it.
+    /// Upstream takes an arbitrary one.
+    fn capacity_for(
+        &self,
+        claim: &PersistentVolumeClaim,
+        class: &StorageClass,
+        node: &Labels,
+    ) -> Option<&CsiStorageCapacity> {
+        let suffices = |capacity: &&CsiStorageCapacity| {
             capacity.storage_class_name == class.meta.name
                 && capacity.limit().is_some_and(|limit| limit.value() >= claim.request().value())
                 && capacity.node_topology.as_ref().is_some_and(|selector| selector.matches(node))
         };
-        !reports_capacity || self.capacities().any(suffices)
+        self.capacities().find(suffices)
+    }
+
+    /// The storage that the pod's unbound claims would use on a feasible node, by class (upstream
+    /// `VolumeBinding.Score`). Volumes that must be created count only if no claim gets an existing
+    /// volume, and only if their driver reports its capacity.
+    pub fn use_on(&self, claims: &PodClaims<'_>, node: &Node) -> SortedMap<Name, StorageUse> {
+        let (_, volumes) = self.find(claims, node);
+        let mut uses: SortedMap<Name, StorageUse> = SortedMap::new();
+        for (claim, class) in &claims.delayed {
+            let bound = volumes.bindings.iter().find(|(_, key)| claim.meta.name == *key.name());
+            if let Some(volume) = bound.and_then(|(volume, _)| volume.as_persistent_volume()) {
+                let of_class = uses.entry(class.meta.name.clone()).or_default();
+                of_class.requested += claim.request().value();
+                of_class.capacity += volume.capacity().value();
+            } else if volumes.bindings.is_empty()
+                && self.reports_capacity(class)
+                && let Some(offered) = self.capacity_for(claim, class, &node.meta.labels)
+            {
+                let of_class = uses.entry(class.meta.name.clone()).or_default();
+                of_class.requested += claim.request().value();
+                // The new volumes of a class share one capacity.
+                of_class.capacity = offered.capacity.map_or(0, |capacity| capacity.value());
+            }
+        }
+        uses
     }
 
     /// Assumes these bindings.

@@ -268,6 +268,7 @@ impl Lowering<'_> {
         let mut timings = cluster.timings.lower();
         let release = cluster.kubernetes_version.0;
         (timings.controllers.version, timings.kubelet.version) = (release, release);
+        timings.scheduler.version = release;
         self.shutdown(&cluster.shutdown_grace_period_by_pod_priority, &mut timings.kubelet.shutdown);
         self.leader_timings(&timings.controllers.leader, "cluster.timings.controllerManager");
         let by_timings = timings.scheduler.leader;

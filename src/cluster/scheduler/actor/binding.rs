@@ -5,16 +5,19 @@
 //! claims with the selected node for which a volume must be created. The volume controllers and
 //! provisioners do the rest. The scheduler checks every second whether all claims are bound.
 //!
+//! Since 1.35, it first sets the pod's `nominatedNodeName`, so that node autoscalers and the next
+//! leader know where the pod will run.
+//!
 //! After an error, or after `bindTimeoutSeconds` of VolumeBindingArgs, the pod goes back to the
 //! queue. Objects that were already written are not rolled back.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Duration, Name, Revision, Time};
+use clustersim_base::{Cause, Duration, Name, ReleaseRule, Revision, Time};
 use clustersim_objects::{Key, Object, PersistentVolume, Stored, Uid};
 use clustersim_protocol::client::Reply;
-use clustersim_protocol::wire::api::{Part, Verb};
+use clustersim_protocol::wire::api::{Part, Patch, Verb};
 use clustersim_protocol::wire::{ApiError, Outbox};
 
 use super::{CLIENT, QueuedPod, Scheduler, Token};
@@ -60,10 +63,28 @@ impl Scheduler {
         let to_write = volumes.objects().map(|object| (object.clone(), revision(&object.key()))).collect();
         let (uid, cause) = (pod.info.pod().meta.uid.clone(), pod.cause);
         let (poll_at, give_up_at) = (Time::NEVER, Time::NEVER);
+        let nominates = self.config.version.has(ReleaseRule::NominationBeforeBinding)
+            && pod.info.pod().status.nominated_node_name != node;
+        if nominates {
+            let patch = Patch::Merge(serde_json::json!({"status": {"nominatedNodeName": node}}));
+            let verb = Verb::Patch { key: pod.info.key.clone(), patch, part: Part::Status };
+            self.session.send(now, CLIENT, verb, Token::Nominate(pod.info.key.clone(), uid.clone()), out);
+        }
         let binding =
             VolumesBinding { uid, node, volumes, to_write, written: Vec::new(), poll_at, give_up_at, timeout, cause };
         self.volumes.insert(pod.info.key.clone(), binding);
-        self.write_volumes(now, &pod.info.key, out);
+        if !nominates {
+            self.write_volumes(now, &pod.info.key, out);
+        }
+    }
+
+    /// Sends the first write of a volume or claim. As upstream, a failed nomination does not stop
+    /// the binding.
+    pub(super) fn nomination_answered(&mut self, now: Time, pod: &Key, uid: &Uid, out: &mut Outbox) {
+        if let Some(binding) = self.volumes.get(pod).filter(|binding| binding.uid == *uid) {
+            out.because(binding.cause);
+            self.write_volumes(now, pod, out);
+        }
     }
 
     fn write_volumes(&mut self, now: Time, pod: &Key, out: &mut Outbox) {

@@ -71,9 +71,9 @@ impl Scheduler {
         for (queued, message) in failures {
             out.because(queued.cause);
             let subject = Subject::Object(queued.info.key.clone());
-            out.record(Fact::new(subject, What::Unschedulable { message: message.clone() }));
-            self.report_failure(&queued.info, &message, out);
-            if let Some(patch) = not_scheduled(now, &queued.info, "Unschedulable", &message, None) {
+            out.record(Fact::new(subject, What::Unschedulable { message: message.detailed }));
+            self.report_failure(&queued.info, &message.reported, out);
+            if let Some(patch) = not_scheduled(now, &queued.info, "Unschedulable", &message.reported, None) {
                 self.session.send(now, CLIENT, patch, Token::Condition, out);
             }
         }

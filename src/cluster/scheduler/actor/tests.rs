@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Queue, Revision};
+use clustersim_base::{KubernetesVersion, Queue, Revision};
 use clustersim_protocol::wire::actor::{Conn, Effect, NetOp};
 use clustersim_protocol::wire::api::{ApiRequest, ApiResponse, Body, Reason, WatchEvent};
 use clustersim_protocol::wire::{ApiError, Message};
@@ -144,10 +144,15 @@ impl World {
                 }
                 Body::Object(self.store(Arc::new(pod.into())))
             }
-            Verb::Patch { key, patch: Patch::Merge(_), .. } => {
-                self.log.push((self.now, format!("clear the nomination of {}", key.name()), cause));
+            Verb::Patch { key, patch: Patch::Merge(patch), .. } => {
+                let node = patch["status"]["nominatedNodeName"].as_str();
+                let text = match node {
+                    None => format!("clear the nomination of {}", key.name()),
+                    Some(node) => format!("nominate {} to {node}", key.name()),
+                };
+                self.log.push((self.now, text, cause));
                 let mut pod = self.objects[&key].object.as_pod().expect("a pod").clone();
-                pod.status.nominated_node_name = Name::default();
+                pod.status.nominated_node_name = Name::new(node.unwrap_or(""));
                 Body::Object(self.store(Arc::new(pod.into())))
             }
             Verb::Delete { key, .. } if !self.refused_deletions.is_empty() => {
@@ -240,6 +245,32 @@ impl World {
 
 const UNSCHEDULABLE: &str = "0/1 nodes are available: 1 Insufficient cpu. no new claims to deallocate, preemption: 0/1 nodes are \
                              available: 1 Preemption is not helpful for scheduling.";
+
+#[test]
+fn since_1_37_a_new_scheduler_keeps_room_for_a_gated_pod_with_a_nomination() {
+    for (version, is_bound) in [(KubernetesVersion::V1_36, true), (KubernetesVersion::V1_37, false)] {
+        let mut world = World::with_config(Config { version, ..Config::default() });
+        world.add_node("node", "1");
+        let containers = json!([{"name": "c", "image": "app", "resources": {"requests": {"cpu": "1"}}}]);
+        let spec = json!({"containers": containers, "schedulingGates": [{"name": "wait"}]});
+        let metadata = json!({"name": "gated", "namespace": "default", "uid": "gated"});
+        world.add("Pod", json!({"metadata": metadata, "spec": spec, "status": {"nominatedNodeName": "node"}}));
+        world.add_pod("web", "1");
+        world.run_until(Time::from_secs(5));
+        assert_eq!(world.texts().contains(&"bind web to node"), is_bound, "{version}");
+    }
+}
+
+#[test]
+fn the_fact_names_a_taint_that_the_pods_condition_does_not() {
+    let mut world = World::new();
+    let taints = json!([{"key": "gpu", "effect": "NoSchedule"}]);
+    world.add("Node", json!({"metadata": {"name": "node"}, "spec": {"taints": taints}}));
+    world.add_pod("web", "1");
+    world.run_until(Time::from_secs(5));
+    world.find("Pod default/web unschedulable: 0/1 nodes are available: 1 node(s) had untolerated taint {gpu: }.");
+    world.find("patch web Unschedulable 0/1 nodes are available: 1 node(s) had untolerated taint(s).");
+}
 
 #[test]
 fn the_creation_of_a_pod_is_the_cause_of_its_binding() {

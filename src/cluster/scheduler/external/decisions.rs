@@ -131,7 +131,7 @@ impl<'a> Workbench<'a> {
             return match decide(profile, pod, self.snapshot, &mut { Sampling::ALL }, self.ties) {
                 Decision::Node(slot) => Ok(slot),
                 Decision::Unschedulable(failure) => {
-                    Err(format!("{} fits nowhere: {}", pod.key.name(), failure.message))
+                    Err(format!("{} fits nowhere: {}", pod.key.name(), failure.message.detailed))
                 }
             };
         };

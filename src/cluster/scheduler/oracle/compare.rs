@@ -1,21 +1,34 @@
 //! Compares one recorded scheduling attempt with ours, aspect by aspect.
 
-use clustersim_base::{Name, Order, SortedMap, SortedSet};
+use clustersim_base::{KubernetesVersion, Name, Order, SortedMap, SortedSet};
+use clustersim_objects::scheduling::PreemptionPolicy;
 use serde_json::Value;
 
 use super::super::decide::{Decision, Nominated, POST_FILTER_ERROR, event_message, post_filter_message};
 use super::super::explain::CycleExplanation;
 use super::super::filters::Rejection;
 use super::super::plugins::Code;
+use super::super::pods::PodInfo;
 use super::super::preemption::Nomination;
 use super::super::snapshot::Snapshot;
+use super::super::unschedulable::reworded;
 use super::tally::{Aspect, OracleTally};
 
 /// The first difference: what was compared, the recorded value, our value.
 type Difference = (String, String, String);
 
+/// Our decision in the state of a recorded attempt.
+pub struct OurAttempt<'a> {
+    pub release: KubernetesVersion,
+    pub pod: &'a PodInfo,
+    pub snapshot: &'a Snapshot,
+    pub plain: &'a CycleExplanation,
+    pub fast: &'a Decision,
+}
+
 /// Counts agreements and stores the first difference.
 struct Comparer<'a> {
+    release: KubernetesVersion,
     tally: &'a mut OracleTally,
     first: Option<Difference>,
 }
@@ -54,16 +67,14 @@ impl Comparer<'_> {
 
 /// Compares an attempt. Returns the first difference, if there is one. `digest`: the recording
 /// contains histograms instead of one entry per node.
-pub fn attempt(
-    theirs: &Value,
-    digest: bool,
-    plain: &CycleExplanation,
-    fast: &Decision,
-    snapshot: &Snapshot,
-    tally: &mut OracleTally,
-) -> Option<Difference> {
-    let mut comparer = Comparer { tally, first: None };
-    let at_once = plain.rejected_at_once.as_ref().map(|rejection| rejection_text(rejection, false));
+pub fn attempt(theirs: &Value, digest: bool, ours: &OurAttempt<'_>, tally: &mut OracleTally) -> Option<Difference> {
+    let &OurAttempt { release, snapshot, plain, fast, .. } = ours;
+    let mut comparer = Comparer { release, tally, first: None };
+    let at_once = plain.rejected_at_once.as_ref().map(|rejection| {
+        let text = rejection_text(rejection, false, release);
+        // If plugins allow no node in common, upstream blames none of them.
+        if theirs["preFilter"]["plugin"] == "" { text.replacen(&rejection.plugin.to_string(), "", 1) } else { text }
+    });
     if !theirs["preFilter"].is_null() || at_once.is_some() {
         let recorded =
             if theirs["preFilter"].is_null() { "none".to_owned() } else { recorded_rejection(&theirs["preFilter"]) };
@@ -97,9 +108,11 @@ pub fn attempt(
         scores_by_node(&mut comparer, &theirs["scores"], &plugins, plain, digest);
     }
     best(&mut comparer, theirs, plain);
-    post_filter(&mut comparer, theirs, plain);
+    post_filter(&mut comparer, theirs, ours);
     if let Some(message) = theirs["message"].as_str() {
-        comparer.check(&Aspect::Message, "the message", message, &event_message(&plain.message));
+        // A recording may have a long message in full, or cut as in an event.
+        let reported = event_message(&plain.message.reported);
+        comparer.check(&Aspect::Message, "the message", &event_message(message), &reported);
     }
     fast_form(&mut comparer, plain, fast, snapshot);
     comparer.first
@@ -121,8 +134,19 @@ const fn code_name(code: Code) -> &'static str {
     }
 }
 
-fn rejection_text(rejection: &Rejection, with_stage: bool) -> String {
-    let reasons: SortedSet<&str> = rejection.reasons.iter().map(|reason| &**reason).collect();
+fn reported_reasons(rejection: &Rejection, release: KubernetesVersion) -> SortedSet<&str> {
+    rejection.reasons.iter().map(|reason| reworded(reason, release).unwrap_or(reason)).collect()
+}
+
+/// Whether both sides have excluded a node in PreFilter through the recorded plugin. If several
+/// plugins have restricted the nodes, a recording may name any one of them.
+fn is_same_exclusion(recorded: &Value, ours: &Rejection) -> bool {
+    let names = |plugin: &str| ours.reasons.iter().any(|reason| reason.split(['[', ' ', ']']).any(|it| it == plugin));
+    recorded["stage"] == "PreFilter" && ours.in_pre_filter && recorded["plugin"].as_str().is_some_and(names)
+}
+
+fn rejection_text(rejection: &Rejection, with_stage: bool, release: KubernetesVersion) -> String {
+    let reasons = reported_reasons(rejection, release);
     let stage = if rejection.in_pre_filter && with_stage { " in PreFilter" } else { "" };
     format!("{} {}{stage} {reasons:?}", rejection.plugin, code_name(rejection.code))
 }
@@ -144,7 +168,11 @@ fn rejections_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Cycle
             (None, ours) => ours.expect("the node was rejected on at least one side").plugin.to_string(),
         };
         let their_text = recorded.get(node).map_or("passes".to_owned(), |value| recorded_rejection(value));
-        let our_text = ours.map_or("passes".to_owned(), |rejection| rejection_text(rejection, true));
+        let our_text = match (recorded.get(node), ours) {
+            (Some(value), Some(rejection)) if is_same_exclusion(value, rejection) => their_text.clone(),
+            (_, Some(rejection)) => rejection_text(rejection, true, comparer.release),
+            (_, None) => "passes".to_owned(),
+        };
         comparer.check(&Aspect::Filter(plugin), &format!("the verdict on {node}"), &their_text, &our_text);
     }
 }
@@ -152,8 +180,7 @@ fn rejections_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Cycle
 fn rejections_by_histogram(comparer: &mut Comparer<'_>, theirs: &Value, plain: &CycleExplanation) {
     let mut ours: SortedMap<String, u64> = SortedMap::new();
     for rejection in plain.rejected.values() {
-        let reasons: SortedSet<&str> = rejection.reasons.iter().map(|reason| &**reason).collect();
-        let reasons = reasons.into_iter().collect::<Vec<_>>().join(";");
+        let reasons = reported_reasons(rejection, comparer.release).into_iter().collect::<Vec<_>>().join(";");
         *ours.entry(format!("{}|{}|{reasons}", rejection.plugin, code_name(rejection.code))).or_insert(0) += 1;
     }
     let plugin = |key: &str| Aspect::Filter(key.split('|').next().unwrap_or("").to_owned());
@@ -230,9 +257,9 @@ fn best(comparer: &mut Comparer<'_>, theirs: &Value, plain: &CycleExplanation) {
     comparer.check(&Aspect::Node, "the node", theirs["node"].as_str().unwrap_or(""), ours);
 }
 
-fn post_filter(comparer: &mut Comparer<'_>, theirs: &Value, plain: &CycleExplanation) {
+fn post_filter(comparer: &mut Comparer<'_>, theirs: &Value, ours: &OurAttempt<'_>) {
     let recorded = &theirs["postFilter"];
-    let ours = our_post_filter(plain);
+    let ours = our_post_filter(ours);
     if recorded.is_null() && ours.is_none() {
         return;
     }
@@ -294,11 +321,12 @@ impl Default for PostFilter {
     }
 }
 
-fn our_post_filter(plain: &CycleExplanation) -> Option<PostFilter> {
+fn our_post_filter(ours: &OurAttempt<'_>) -> Option<PostFilter> {
+    let plain = ours.plain;
     if plain.rejected_at_once.is_some() {
         return Some(PostFilter {
             code: "Error",
-            eligible: true,
+            eligible: ours.pod.spec().preemption_policy != Some(PreemptionPolicy::Never),
             message: POST_FILTER_ERROR.to_owned(),
             ..PostFilter::default()
         });
@@ -330,15 +358,15 @@ fn our_post_filter(plain: &CycleExplanation) -> Option<PostFilter> {
         eligible: preemption.eligible,
         candidates,
         choice,
-        message: post_filter_message(preemption),
+        message: post_filter_message(preemption, plain.nominations.first(), ours.release),
     })
 }
 
-fn pod_name(pod: &super::super::pods::PodInfo) -> String {
+fn pod_name(pod: &PodInfo) -> String {
     format!("{}/{}", pod.key.namespace(), pod.key.name())
 }
 
-fn pods(pods: &[super::super::pods::PodInfo]) -> String {
+fn pods(pods: &[PodInfo]) -> String {
     pods.iter().map(pod_name).collect::<Vec<_>>().join(" ")
 }
 
@@ -362,10 +390,12 @@ fn fast_form(comparer: &mut Comparer<'_>, plain: &CycleExplanation, fast: &Decis
                 false if expected.is_empty() => "none".to_owned(),
                 false => format!("one of {}", expected.join(", ")),
             };
-            (
-                format!("{} / {expected}", if plain.best.is_empty() { &plain.message } else { &plain.best[0] }),
-                format!("{} / {nominated}", failure.message),
-            )
+            let mut message = plain.best.first().unwrap_or(&plain.message.reported).to_string();
+            // The message of the simple version is about its first nomination.
+            if let (Some(first), Nominated::To(chosen)) = (plain.nominations.first(), &failure.nominated) {
+                message = message.replace(&format!("on node {},", first.node), &format!("on node {},", chosen.node));
+            }
+            (format!("{message} / {expected}"), format!("{} / {nominated}", failure.message.reported))
         }
     };
     comparer.check(

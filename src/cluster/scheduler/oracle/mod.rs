@@ -1,5 +1,6 @@
-//! Compares this scheduler with recorded decisions of kube-scheduler v1.34.1 (format
-//! `kube-scheduler-golden/1`).
+//! Compares this scheduler with recorded decisions of kube-scheduler (format
+//! `kube-scheduler-golden/1`). A case names its release in the field `release`. Without the field,
+//! it is of 1.34.
 //!
 //! A case is a small cluster with pending pods. For each pod it contains the first rejection of
 //! each node with code and reasons, the weighted score of each plugin, the totals, the best nodes,
@@ -15,7 +16,7 @@ mod tally;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, KubernetesVersion, Name, ReleaseRule, Time};
 use clustersim_objects::{Key, LabelSelector, Object};
 use serde_json::Value;
 pub use tally::{Aspect, AspectCounts, Disagreement, OracleTally};
@@ -53,9 +54,10 @@ pub fn compare(case: &Value) -> Result<OracleComparison, String> {
         return Err(format!("format: expected \"{FORMAT}\""));
     }
     let input = &case["input"];
-    let mut snapshot = read_cluster(input)?;
+    let release = read_release(case)?;
+    let mut snapshot = read_cluster(input, release)?;
     // The recorded scheduler checked all nodes, also for preemption.
-    let profile = Profile::default().with_preemption(Some(CandidateLimits::ALL));
+    let profile = Profile::default_of(release).with_preemption(Some(CandidateLimits::ALL));
     let digest = case["digest"] == true;
     let group = case["group"].as_str().unwrap_or("").to_owned();
     let mut comparison = OracleComparison { group, pods: 0, agreeing: 0, tally: OracleTally::default(), first: None };
@@ -73,13 +75,12 @@ pub fn compare(case: &Value) -> Result<OracleComparison, String> {
             let nominated = attempt["nominatedNodeName"].as_str().unwrap_or("");
             object = with_pod(&object, |pod| pod.status.nominated_node_name = Name::new(nominated));
             let info = snapshot.pod_info(&object);
-            if !nominated.is_empty() {
-                snapshot.nominate(info.clone(), &Name::new(nominated));
-            }
+            nominate(&mut snapshot, &object, release);
             let mut chance = Seed(1).stream("oracle");
             let plain = explain(&profile, &info, &snapshot, &mut chance);
             let fast = decide(&profile, &info, &snapshot, &mut Sampling::ALL.clone(), &mut chance);
-            let disagreement = compare::attempt(attempt, digest, &plain, &fast, &snapshot, &mut comparison.tally);
+            let ours = compare::OurAttempt { release, pod: &info, snapshot: &snapshot, plain: &plain, fast: &fast };
+            let disagreement = compare::attempt(attempt, digest, &ours, &mut comparison.tally);
             if let Some((what, theirs, ours)) = disagreement {
                 agrees = false;
                 comparison.first.get_or_insert(Disagreement { pod: key.to_string(), what, theirs, ours });
@@ -100,7 +101,9 @@ pub fn compare(case: &Value) -> Result<OracleComparison, String> {
                 snapshot.withdraw(&loser);
             }
             let post_filter = &attempt["postFilter"];
-            keeps_nomination = post_filter["eligible"] == false || post_filter["code"] == "Error";
+            // The recorder of cases with a release drops the nomination after an error too.
+            let keeps_after_error = post_filter["code"] == "Error" && case["release"].is_null();
+            keeps_nomination = post_filter["eligible"] == false || keeps_after_error;
         }
         comparison.pods += 1;
         comparison.agreeing += usize::from(agrees);
@@ -121,7 +124,29 @@ pub fn compare(case: &Value) -> Result<OracleComparison, String> {
     Ok(comparison)
 }
 
-fn read_cluster(input: &Value) -> Result<Snapshot, String> {
+fn read_release(case: &Value) -> Result<KubernetesVersion, String> {
+    let written = &case["release"];
+    if written.is_null() {
+        return Ok(KubernetesVersion::V1_34);
+    }
+    written.as_str().and_then(KubernetesVersion::named).ok_or_else(|| {
+        let names = KubernetesVersion::ALL.map(|(name, _)| format!("\"{name}\""));
+        format!("release: there is no release {written} (expected one of: {})", names.join(", "))
+    })
+}
+
+/// Reserves room for a pod on its nominated node, if a scheduler that has just started does so.
+fn nominate(snapshot: &mut Snapshot, object: &Arc<Object>, release: KubernetesVersion) {
+    let pod = object.as_pod().expect("the argument is a Pod");
+    let node = &pod.status.nominated_node_name;
+    let is_overlooked = !pod.spec.scheduling_gates.is_empty() && !release.has(ReleaseRule::GatedNomination);
+    if !node.is_empty() && pod.node.is_none() && !is_overlooked {
+        let info = snapshot.pod_info(object);
+        snapshot.nominate(info, node);
+    }
+}
+
+fn read_cluster(input: &Value, release: KubernetesVersion) -> Result<Snapshot, String> {
     let objects = |field: &str, kind: &str| -> Result<Vec<Arc<Object>>, String> {
         let read = |(at, value)| read_object(value, kind).map_err(|error| format!("input.{field}[{at}]: {error}"));
         read_list(input, field)?.iter().enumerate().map(read).collect()
@@ -158,11 +183,7 @@ fn read_cluster(input: &Value) -> Result<Snapshot, String> {
     }
     // Pending pods with a nomination have reserved room, too.
     for object in objects("nominated", "Pod")?.iter().chain(&objects("pending", "Pod")?) {
-        let node = object.as_pod().map(|pod| pod.status.nominated_node_name.clone()).filter(|node| !node.is_empty());
-        if let Some(node) = node {
-            let info = snapshot.pod_info(object);
-            snapshot.nominate(info, &node);
-        }
+        nominate(&mut snapshot, object, release);
     }
     Ok(snapshot)
 }

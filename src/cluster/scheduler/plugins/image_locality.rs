@@ -1,17 +1,19 @@
 //! Scores nodes higher if they already have the pod's images (upstream `plugins/imagelocality`).
 
-use clustersim_base::Name;
+use clustersim_base::{KubernetesVersion, Name, ReleaseRule};
 
 use super::{Cycle, MAX_SCORE, Plugin, PluginId, Score};
 use crate::nodes::{NodeInfo, NodeTable, Slot};
 
-pub struct ImageLocality;
+pub struct ImageLocality {
+    pub release: KubernetesVersion,
+}
 
 const MB: i64 = 1024 * 1024;
 /// Image sizes up to this sum score 0.
 const MIN_SIZE: i64 = 23 * MB;
-/// Image sizes from this sum on, per container, give the highest score.
-const MAX_SIZE_PER_CONTAINER: i64 = 1000 * MB;
+/// Image sizes from this sum on, per image of the pod, give the highest score.
+const MAX_SIZE_PER_IMAGE: i64 = 1000 * MB;
 
 /// The pod's images that at least one node has, with the value of each.
 struct State<'a> {
@@ -31,13 +33,19 @@ impl Plugin for ImageLocality {
     }
 
     fn pre_score<'a>(&self, cycle: Cycle<'a>, _feasible: &[Slot]) -> Option<Box<dyn Score + 'a>> {
-        let (nodes, images) = (cycle.snapshot.nodes(), &cycle.pod.shape.images);
+        let nodes = cycle.snapshot.nodes();
+        let shape = &*cycle.pod.shape;
+        let of_containers = &shape.images[..shape.images.len() - shape.image_volumes];
+        let images = if self.release.has(ReleaseRule::ImageVolumeLocality) { &shape.images } else { of_containers };
+        // RULE: ImageVolumeThreshold, #138951, Each image volume raises the size of images from
+        // which ImageLocality gives its highest score, as each container does.
+        let counted = if self.release >= KubernetesVersion::V1_37 { images.len() } else { of_containers.len() };
         let value = |name: &'a Name| nodes.image_value(name).map(|(value, everywhere)| (name, value, everywhere));
         let known: Vec<_> = images.iter().filter_map(value).collect();
         let everywhere = known.iter().filter(|(.., everywhere)| *everywhere).map(|(_, value, _)| value).sum();
         let images_here =
             known.into_iter().filter(|(.., everywhere)| !everywhere).map(|(name, value, _)| (name, value)).collect();
-        Some(Box::new(State { images: images_here, everywhere, most: MAX_SIZE_PER_CONTAINER * images.len() as i64 }))
+        Some(Box::new(State { images: images_here, everywhere, most: MAX_SIZE_PER_IMAGE * counted as i64 }))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use clustersim_base::Name;
+use clustersim_base::{KubernetesVersion, Name, ReleaseRule};
 use clustersim_objects::{Labels, Node, Shared};
 
 use super::{Cycle, Filter, FitResult, MAX_SCORE, Plugin, PluginId, PreFilter, Score};
@@ -22,6 +22,7 @@ pub struct InterPodAffinity {
     /// Ignore the preferred terms of existing pods if the pod to be placed has none itself. Default
     /// false.
     pub ignore_preferred_of_existing: bool,
+    pub release: KubernetesVersion,
 }
 
 /// Sums of weights by topology key and value. The column of a key is created when it is first used.
@@ -116,6 +117,7 @@ fn terms_of(pod: &PodInfo) -> Terms {
 /// The filter: required terms of the pod to be placed, and required anti-affinity of existing pods.
 struct Required<'a> {
     cycle: Cycle<'a>,
+    release: KubernetesVersion,
     own_namespace: Shared<Labels>,
     terms: Terms,
     /// Required anti-affinity terms of existing pods that match this pod.
@@ -126,7 +128,7 @@ struct Required<'a> {
 }
 
 impl<'a> Required<'a> {
-    fn prepare(cycle: Cycle<'a>) -> Option<Required<'a>> {
+    fn prepare(cycle: Cycle<'a>, release: KubernetesVersion) -> Option<Required<'a>> {
         if !has_terms(cycle) {
             return None;
         }
@@ -145,7 +147,7 @@ impl<'a> Required<'a> {
             return None;
         }
         let matches = |term: &Term, namespace: &Name, labels: &Labels| {
-            term.matches_existing(namespace, snapshot.namespaces(), labels)
+            term.matches_existing(namespace, snapshot.namespaces(), labels, release)
         };
         let (mut affinity, mut anti) = (Sums::new(snapshot), Sums::new(snapshot));
         // Create the columns even if no pod matches, because `verdict` reads them for every node.
@@ -168,7 +170,7 @@ impl<'a> Required<'a> {
             }
         }
         let matches_itself = terms.required.iter().all(|term| matches(term, pod.namespace(), pod.labels()));
-        Some(Required { cycle, own_namespace, terms, existing, affinity, anti, matches_itself })
+        Some(Required { cycle, release, own_namespace, terms, existing, affinity, anti, matches_itself })
     }
 }
 
@@ -229,7 +231,7 @@ impl Filter for Required<'_> {
                 }
             }
         }
-        let matches = |term: &Term| term.matches_existing(pod.namespace(), known, pod.labels());
+        let matches = |term: &Term| term.matches_existing(pod.namespace(), known, pod.labels(), self.release);
         if !self.terms.required.is_empty() && self.terms.required.iter().all(matches) {
             for term in &self.terms.required {
                 self.affinity.add_at(&term.topology_key, node.slot, times);
@@ -258,7 +260,8 @@ impl<'a> Preferred<'a> {
         let mut sums = Sums::new(snapshot);
         for (weight, term) in &terms.preferred {
             for class in snapshot.classes().candidates_of(term) {
-                if term.matches_existing(&class.key.namespace, snapshot.namespaces(), &class.key.labels) {
+                if term.matches_existing(&class.key.namespace, snapshot.namespaces(), &class.key.labels, plugin.release)
+                {
                     sums.add(&term.topology_key, class, *weight);
                 }
             }
@@ -305,13 +308,27 @@ impl Score for Preferred<'_> {
     }
 }
 
+impl InterPodAffinity {
+    /// Whether the queueing hint sees a conflict with these anti-affinity terms. For the filter,
+    /// one matching term is a conflict in every release.
+    fn hints_at_conflict(&self, terms: &[Term], matches: impl Fn(&Term) -> bool) -> bool {
+        // RULE: AnyAntiAffinityHint, #139161, The scheduler tries a pod again when a pod goes that
+        // matched one of several anti-affinity terms. Before, that pod had to match all of them.
+        if self.release >= KubernetesVersion::V1_37 {
+            terms.iter().any(matches)
+        } else {
+            !terms.is_empty() && terms.iter().all(matches)
+        }
+    }
+}
+
 impl Plugin for InterPodAffinity {
     fn id(&self) -> PluginId {
         PluginId::InterPodAffinity
     }
 
     fn pre_filter<'a>(&self, cycle: Cycle<'a>) -> PreFilter<'a> {
-        match Required::prepare(cycle) {
+        match Required::prepare(cycle, self.release) {
             None => PreFilter::Skip,
             Some(required) => PreFilter::Run(Box::new(required)),
         }
@@ -323,20 +340,22 @@ impl Plugin for InterPodAffinity {
 
     /// Events that may help a rejected pod:
     /// - A pod was added or changed that satisfies a required affinity term.
-    /// - A pod was removed or changed that violated required anti-affinity, its own or that of the
-    ///   rejected pod.
+    /// - A pod was removed or changed that violated the rejected pod's required anti-affinity.
+    /// - A pod was removed whose own anti-affinity excluded the rejected pod. Before 1.36, the
+    ///   rejected pod misses this event, and waits for up to five minutes.
     /// - A node was added or moved, which may create a new topology domain.
     fn hint(&self, event: &ClusterEvent, cycle: Cycle<'_>) -> bool {
         let terms = terms_of(cycle.pod);
         let own_namespace = namespace_labels(cycle);
         let matches = |term: &Term, pod: &PodInfo| {
-            term.matches_existing(pod.namespace(), cycle.snapshot.namespaces(), pod.labels())
+            term.matches_existing(pod.namespace(), cycle.snapshot.namespaces(), pod.labels(), self.release)
         };
         let wanted = |pod: &PodInfo| !terms.required.is_empty() && terms.required.iter().all(|term| matches(term, pod));
-        let unwanted = |pod: &PodInfo| terms.required_anti.iter().any(|term| matches(term, pod));
+        let unwanted = |pod: &PodInfo| self.hints_at_conflict(&terms.required_anti, |term| matches(term, pod));
         let repelled_by = |pod: &PodInfo| {
             let repels = |term: &Term| term.matches_incoming(cycle.pod.namespace(), &own_namespace, cycle.pod.labels());
-            terms_of(pod).required_anti.iter().any(repels)
+            self.release.has(ReleaseRule::AffinityQueueingHints)
+                && self.hints_at_conflict(&terms_of(pod).required_anti, repels)
         };
         let has_key = |node: &Node| terms.topology_keys().any(|key| node.meta.labels.contains_key(key));
         match event {

@@ -6,14 +6,13 @@
 //! ([`Filter::filter_all`], [`Score::score_all`]). A test checks that both versions agree. Dynamic
 //! dispatch costs one call per pod, not per node.
 //!
-//! Status codes are those of v1.34 (upstream `pkg/scheduler/framework/plugins`). A profile
-//! determines which plugins run, in which order and with which weights
-//! ([`ProfileConfig`](super::ProfileConfig)).
+//! Status codes are upstream's (`pkg/scheduler/framework/plugins`). A profile determines which
+//! plugins run, in which order and with which weights ([`ProfileConfig`](super::ProfileConfig)).
 //!
-//! Two upstream plugins are left out because they never have an effect here. DynamicResources skips
-//! pods without resource claims, and such claims are not modelled. The score of VolumeBinding is
-//! disabled by default (feature gate StorageCapacityScoring).
+//! The plugin NodeDeclaredFeatures is left out. It only filters for pods that use features which
+//! are not modelled, such as `RestartAllContainers`.
 
+mod dynamic_resources;
 mod image_locality;
 mod inter_pod_affinity;
 mod node_affinity;
@@ -32,7 +31,9 @@ mod volume_zone;
 use std::fmt;
 use std::sync::Arc;
 
+use clustersim_base::{KubernetesVersion, Name};
 use clustersim_objects::Text;
+pub(crate) use node_resources::balance;
 pub use node_resources::{Ignored, Strategy, WeightedResource};
 use smallvec::SmallVec;
 
@@ -61,6 +62,7 @@ pub enum PluginId {
     VolumeZone,
     PodTopologySpread,
     InterPodAffinity,
+    DynamicResources,
     NodeResourcesBalancedAllocation,
     ImageLocality,
     GpuDevices,
@@ -138,8 +140,8 @@ pub enum PreFilter<'a> {
     Skip,
     /// Check the nodes with this filter.
     Run(Box<dyn Filter + 'a>),
-    /// Check only these nodes with this filter.
-    Narrow(Vec<Slot>, Box<dyn Filter + 'a>),
+    /// Check only the nodes with these names. They don't have to exist.
+    Narrow(Vec<&'a Name>, Box<dyn Filter + 'a>),
     /// Reject the pod for all nodes, for this reason.
     Reject(Text),
 }
@@ -218,6 +220,12 @@ pub trait Plugin: Send + Sync {
         None
     }
 
+    /// Whether upstream gives every node the score 0 if [`Plugin::pre_score`] returns `None`,
+    /// instead of skipping the plugin. Only explanations show the difference.
+    fn never_skips_score(&self) -> bool {
+        false
+    }
+
     /// The queueing hint: whether the event may make a pod schedulable that this plugin rejected
     /// (upstream `EventsToRegister`).
     fn hint(&self, _event: &ClusterEvent, _cycle: Cycle<'_>) -> bool {
@@ -225,11 +233,11 @@ pub trait Plugin: Send + Sync {
     }
 }
 
-/// Creates a plugin with the arguments of a profile.
-pub fn plugin(id: PluginId, arguments: &Arguments) -> Arc<dyn Plugin> {
+/// Creates a plugin of a release with the arguments of a profile.
+pub fn plugin(id: PluginId, arguments: &Arguments, release: KubernetesVersion) -> Arc<dyn Plugin> {
     match id {
         PluginId::NodeUnschedulable => Arc::new(node_unschedulable::NodeUnschedulable),
-        PluginId::NodeName => Arc::new(node_name::NodeName),
+        PluginId::NodeName => Arc::new(node_name::NodeName { release }),
         PluginId::TaintToleration => Arc::new(taint_toleration::TaintToleration),
         PluginId::NodeAffinity => Arc::new(node_affinity::NodeAffinity { added: arguments.added_affinity.clone() }),
         PluginId::NodePorts => Arc::new(node_ports::NodePorts),
@@ -240,19 +248,23 @@ pub fn plugin(id: PluginId, arguments: &Arguments) -> Arc<dyn Plugin> {
         )),
         PluginId::VolumeRestrictions => Arc::new(volume_restrictions::VolumeRestrictions),
         PluginId::NodeVolumeLimits => Arc::new(node_volume_limits::NodeVolumeLimits),
-        PluginId::VolumeBinding => Arc::new(volume_binding::VolumeBinding),
+        PluginId::VolumeBinding => Arc::new(volume_binding::VolumeBinding { release }),
         PluginId::VolumeZone => Arc::new(volume_zone::VolumeZone),
-        PluginId::PodTopologySpread => {
-            Arc::new(pod_topology_spread::PodTopologySpread { defaults: arguments.default_constraints.clone() })
-        }
+        PluginId::PodTopologySpread => Arc::new(pod_topology_spread::PodTopologySpread {
+            defaults: arguments.default_constraints.clone(),
+            release,
+        }),
         PluginId::InterPodAffinity => Arc::new(inter_pod_affinity::InterPodAffinity {
             hard_weight: arguments.hard_pod_affinity_weight,
             ignore_preferred_of_existing: arguments.ignore_preferred_terms_of_existing_pods,
+            release,
         }),
+        PluginId::DynamicResources => Arc::new(dynamic_resources::DynamicResources { release }),
         PluginId::NodeResourcesBalancedAllocation => Arc::new(node_resources::NodeResourcesBalancedAllocation {
             resources: arguments.balanced_resources.clone(),
+            release,
         }),
-        PluginId::ImageLocality => Arc::new(image_locality::ImageLocality),
+        PluginId::ImageLocality => Arc::new(image_locality::ImageLocality { release }),
         PluginId::GpuDevices => Arc::new(policy::GpuDevices),
         // Configurations can't name these plugins.
         PluginId::Policy | PluginId::Extension => unreachable!("the plugin {id} is not created from a profile"),

@@ -78,9 +78,7 @@ impl Plugin for NodeAffinity {
         match named_nodes(spec) {
             None => PreFilter::Run(filter),
             Some(names) if names.is_empty() => PreFilter::Reject("pod affinity terms conflict".into()),
-            Some(names) => {
-                PreFilter::Narrow(names.iter().filter_map(|name| cycle.snapshot.nodes().slot(name)).collect(), filter)
-            }
+            Some(names) => PreFilter::Narrow(names.into_iter().collect(), filter),
         }
     }
 

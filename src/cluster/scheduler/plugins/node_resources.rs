@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use clustersim_base::{Name, maths};
+use clustersim_base::{KubernetesVersion, Name, ReleaseRule, maths};
 use clustersim_objects::Node;
 
 use super::{Code, Cycle, Filter, FitResult, MAX_SCORE, Plugin, PluginId, PreFilter, Reasons, Score};
@@ -311,14 +311,16 @@ impl Score for Allocation<'_> {
     }
 }
 
-/// Scores nodes higher if their resources are used to equal shares. Default: CPU and memory.
+/// Scores nodes by how equal the used shares of their resources are. Default: CPU and memory.
 pub struct NodeResourcesBalancedAllocation {
     pub resources: Vec<Name>,
+    pub release: KubernetesVersion,
 }
 
 struct Balanced {
     cpu: i64,
     memory: i64,
+    by_improvement: bool,
 }
 
 impl Plugin for NodeResourcesBalancedAllocation {
@@ -333,39 +335,53 @@ impl Plugin for NodeResourcesBalancedAllocation {
     fn pre_score<'a>(&self, cycle: Cycle<'a>, _feasible: &[Slot]) -> Option<Box<dyn Score + 'a>> {
         let PodInfo { shape, .. } = cycle.pod;
         let (cpu, memory) = (shape.requests.cpu, shape.requests.memory);
+        let by_improvement = self.release.has(ReleaseRule::BalanceByImprovement);
         if self.resources.len() != 2 || self.resources[0] != *"cpu" || self.resources[1] != *"memory" {
             let asks = self.resources.iter().any(|name| amount(&shape.requests, name) != 0);
-            let all = BalancedOver { resources: self.resources.clone(), requests: &shape.requests };
+            let all = BalancedOver { resources: self.resources.clone(), requests: &shape.requests, by_improvement };
             return asks.then(|| Box::new(all) as Box<dyn Score>);
         }
-        (cpu != 0 || memory != 0).then(|| Box::new(Balanced { cpu, memory }) as Box<dyn Score>)
+        (cpu != 0 || memory != 0).then(|| Box::new(Balanced { cpu, memory, by_improvement }) as Box<dyn Score>)
     }
 }
 
+/// The balance of a node's CPU and memory: 100 if equal shares of them are requested, and at least
+/// 50. Uses float64 and upstream's order of operations, so that truncation gives the same integers.
+pub(crate) fn balance(cpu: NodeResource, memory: NodeResource) -> i64 {
+    if cpu.allocatable == 0 || memory.allocatable == 0 {
+        return MAX_SCORE;
+    }
+    let fraction = |resource: NodeResource| (resource.requested as f64 / resource.allocatable as f64).min(1.0);
+    let deviation = (fraction(cpu) - fraction(memory)).abs() / 2.0;
+    ((1.0 - deviation) * MAX_SCORE as f64) as i64
+}
+
+/// The score for a node's balance with and without the pod: from 50 to 100, and 75 if the pod does
+/// not change the balance (`balancedResourceScorer`).
+fn improvement(with_pod: i64, without_pod: i64) -> i64 {
+    MAX_SCORE / 2 + (MAX_SCORE / 2 + with_pod - without_pod) / 2
+}
+
 impl Balanced {
-    /// Uses float64 and upstream's order of operations, so that truncation gives the same integers.
-    fn score_for(&self, cpu: NodeResource, memory: NodeResource) -> i64 {
-        let fraction = |resource: NodeResource, more: i64| {
-            (resource.allocatable != 0)
-                .then(|| ((resource.requested + more) as f64 / resource.allocatable as f64).min(1.0))
-        };
-        let deviation = match (fraction(cpu, self.cpu), fraction(memory, self.memory)) {
-            (Some(cpu), Some(memory)) => (cpu - memory).abs() / 2.0,
-            _ => 0.0,
-        };
-        ((1.0 - deviation) * MAX_SCORE as f64) as i64
+    /// `present` is the node's balance without the pod.
+    fn score_for(&self, mut cpu: NodeResource, mut memory: NodeResource, present: i64) -> i64 {
+        cpu.requested += self.cpu;
+        memory.requested += self.memory;
+        let with_pod = balance(cpu, memory);
+        if self.by_improvement { improvement(with_pod, present) } else { with_pod }
     }
 }
 
 impl Score for Balanced {
     fn score(&self, node: &NodeInfo) -> i64 {
-        self.score_for(cpu_of(node), memory_of(node))
+        self.score_for(cpu_of(node), memory_of(node), balance(cpu_of(node), memory_of(node)))
     }
 
     fn score_all(&self, nodes: &[Slot], table: &NodeTable, scores: &mut [i64]) {
         let columns = table.columns();
         for (slot, score) in nodes.iter().zip(scores) {
-            *score = self.score_for(columns.cpu[slot.index()], columns.memory[slot.index()]);
+            let at = slot.index();
+            *score = self.score_for(columns.cpu[at], columns.memory[at], columns.balance[at].into());
         }
     }
 }
@@ -375,15 +391,19 @@ impl Score for Balanced {
 struct BalancedOver<'a> {
     resources: Vec<Name>,
     requests: &'a Amounts,
+    by_improvement: bool,
 }
 
-impl Score for BalancedOver<'_> {
-    fn score(&self, node: &NodeInfo) -> i64 {
+impl BalancedOver<'_> {
+    /// The balance after adding these requests to the node. An extended resource counts only if the
+    /// pod requests it, also in the balance without the pod.
+    fn balance(&self, node: &NodeInfo, added: &Amounts) -> i64 {
         let fraction = |name: &Name| {
-            let (allocatable, more) = (amount(&node.allocatable, name), amount(self.requests, name));
-            let counts =
-                allocatable != 0 && (more != 0 || matches!(name.as_str(), "cpu" | "memory" | "ephemeral-storage"));
-            counts.then(|| ((amount(&node.requested, name) + more) as f64 / allocatable as f64).min(1.0))
+            let allocatable = amount(&node.allocatable, name);
+            let is_wanted =
+                amount(self.requests, name) != 0 || matches!(name.as_str(), "cpu" | "memory" | "ephemeral-storage");
+            let requested = amount(&node.requested, name) + amount(added, name);
+            (allocatable != 0 && is_wanted).then(|| (requested as f64 / allocatable as f64).min(1.0))
         };
         let fractions: Vec<f64> = self.resources.iter().filter_map(fraction).collect();
         let deviation = match fractions.as_slice() {
@@ -396,5 +416,12 @@ impl Score for BalancedOver<'_> {
             }
         };
         ((1.0 - deviation) * MAX_SCORE as f64) as i64
+    }
+}
+
+impl Score for BalancedOver<'_> {
+    fn score(&self, node: &NodeInfo) -> i64 {
+        let with_pod = self.balance(node, self.requests);
+        if self.by_improvement { improvement(with_pod, self.balance(node, &Amounts::default())) } else { with_pod }
     }
 }

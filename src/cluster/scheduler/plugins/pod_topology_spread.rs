@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::rc::Rc;
 
-use clustersim_base::{Name, Order, maths};
+use clustersim_base::{KubernetesVersion, Name, Order, ReleaseRule, maths};
 use clustersim_objects::node::labels::{HOSTNAME, ZONE};
 use clustersim_objects::scheduling::{InclusionPolicy, TopologySpreadConstraint, WhenUnsatisfiable};
 use clustersim_objects::selector::Operator;
@@ -27,6 +27,7 @@ pub struct PodTopologySpread {
     /// Constraints for pods that have none. Their selector is that of the pod's Services and
     /// controller. `None`: the built-in defaults (`PodTopologySpreadArgs`).
     pub defaults: Option<Vec<TopologySpreadConstraint>>,
+    pub release: KubernetesVersion,
 }
 
 /// A constraint as it applies to one pod.
@@ -35,6 +36,8 @@ struct Constraint<'a> {
     min_domains: i64,
     /// The default constraints of a pod share one selector.
     selector: Option<Rc<LabelSelector>>,
+    /// Whether an empty selector counts all pods of the namespace, instead of none.
+    empty_counts_all: bool,
     topology: Cow<'a, TopologyColumn>,
     inclusion: Inclusion<'a>,
 }
@@ -85,12 +88,12 @@ impl PodTopologySpread {
     fn constraints<'a>(&self, cycle: Cycle<'a>, when: WhenUnsatisfiable) -> Vec<Constraint<'a>> {
         let own = &cycle.pod.spec().topology_spread_constraints;
         match &self.defaults {
-            _ if !own.is_empty() => constraints(cycle, own, when, None),
+            _ if !own.is_empty() => constraints(cycle, own, when, None, self.release),
             None if when == WhenUnsatisfiable::ScheduleAnyway => system_defaults(cycle),
             None => Vec::new(),
             Some(defaults) => match cycle.snapshot.default_selector(cycle.pod) {
                 None => Vec::new(),
-                Some(selector) => constraints(cycle, defaults, when, Some(&Rc::new(selector))),
+                Some(selector) => constraints(cycle, defaults, when, Some(&Rc::new(selector)), self.release),
             },
         }
     }
@@ -101,6 +104,7 @@ fn constraints<'a>(
     list: &[TopologySpreadConstraint],
     when: WhenUnsatisfiable,
     selector: Option<&Rc<LabelSelector>>,
+    release: KubernetesVersion,
 ) -> Vec<Constraint<'a>> {
     let spec = cycle.pod.spec();
     list.iter()
@@ -109,6 +113,7 @@ fn constraints<'a>(
             max_skew: constraint.max_skew,
             min_domains: constraint.min_domains.unwrap_or(1),
             selector: selector.cloned().or_else(|| selector_of(constraint, cycle.pod).map(Rc::new)),
+            empty_counts_all: release.has(ReleaseRule::EmptySpreadSelector),
             topology: topology(cycle.snapshot, &constraint.topology_key),
             inclusion: Inclusion {
                 spec,
@@ -131,6 +136,7 @@ fn system_defaults(cycle: Cycle<'_>) -> Vec<Constraint<'_>> {
             max_skew,
             min_domains: 1,
             selector: Some(selector.clone()),
+            empty_counts_all: false,
             topology: topology(cycle.snapshot, key),
             inclusion: Inclusion { spec: cycle.pod.spec(), affinity: true, taints: false },
         })
@@ -138,10 +144,12 @@ fn system_defaults(cycle: Cycle<'_>) -> Vec<Constraint<'_>> {
 }
 
 impl Constraint<'_> {
-    /// Calls `found` with each node that has matching pods, and their number. An empty selector
-    /// matches none.
+    /// Calls `found` with each node that has matching pods, and their number.
     fn counted(&self, cycle: Cycle<'_>, mut found: impl FnMut(Slot, i64)) {
-        let Some(selector) = self.selector.as_ref().filter(|selector| !selector.is_empty()) else { return };
+        let Some(selector) = &self.selector else { return };
+        if selector.is_empty() && !self.empty_counts_all {
+            return;
+        }
         let exists = &cycle.snapshot.nodes().columns().exists;
         for class in cycle.snapshot.classes().merged_candidates(cycle.pod.namespace(), selector) {
             if !class.key.terminating && selector.matches(&class.key.labels) {
@@ -474,7 +482,7 @@ impl Filter for Hard<'_> {
     }
 
     /// Unlike the initial count, this includes terminating pods, and an empty selector matches all
-    /// pods (a peculiarity of v1.34.1).
+    /// pods in every release.
     fn change(&mut self, pod: &PodInfo, node: &NodeInfo, times: i64) {
         if pod.namespace() != self.namespace
             || self.constraints.iter().any(|hard| hard.constraint.topology.value(node.slot) == 0)

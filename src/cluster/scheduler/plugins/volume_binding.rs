@@ -1,17 +1,22 @@
 //! Checks that a node can reach the pod's bound volumes, and that its other claims can be bound
 //! there, to an existing volume or to a new one (upstream `plugins/volumebinding`). The scheduler
 //! assumes the bindings for the chosen node and writes them before it binds the pod.
+//!
+//! Since 1.37, the plugin also prefers the nodes on which the claims leave the most storage free.
 
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use clustersim_objects::Object;
 
-use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter};
+use super::{Cycle, Filter, FitResult, MAX_SCORE, Plugin, PluginId, PreFilter, Score};
 use crate::Unfit;
-use crate::nodes::NodeInfo;
+use crate::nodes::{NodeInfo, Slot};
 use crate::pods::PodInfo;
 use crate::queue::ClusterEvent;
-use crate::volumes::{PodClaims, Volumes};
+use crate::volumes::{PodClaims, StorageUse, Volumes};
 
-pub struct VolumeBinding;
+pub struct VolumeBinding {
+    pub release: KubernetesVersion,
+}
 
 struct State<'a> {
     volumes: &'a Volumes,
@@ -34,6 +39,19 @@ impl Plugin for VolumeBinding {
             Ok(claims) if !claims.immediate.is_empty() => PreFilter::Reject(Unfit::UnboundClaim.into()),
             Ok(claims) => PreFilter::Run(Box::new(State { volumes, claims })),
         }
+    }
+
+    fn pre_score<'a>(&self, cycle: Cycle<'a>, _feasible: &[Slot]) -> Option<Box<dyn Score + 'a>> {
+        if !cycle.pod.shape.uses_claims || !self.release.has(ReleaseRule::StorageCapacityScoring) {
+            return None;
+        }
+        let volumes = cycle.snapshot.volumes();
+        let claims = volumes.claims_of(cycle.pod).ok().filter(|claims| !claims.delayed.is_empty())?;
+        Some(Box::new(State { volumes, claims }))
+    }
+
+    fn never_skips_score(&self) -> bool {
+        self.release.has(ReleaseRule::StorageCapacityScoring)
     }
 
     fn hint(&self, event: &ClusterEvent, cycle: Cycle<'_>) -> bool {
@@ -77,6 +95,25 @@ fn has_inline_volume_of(pod: &PodInfo, driver: &str) -> bool {
         volume.rest.get("csi").is_some_and(|csi| csi["driver"].as_str() == Some(driver))
     };
     pod.spec().volumes.iter().any(named)
+}
+
+impl Score for State<'_> {
+    /// The share that stays free in percent, as the rounded mean over the storage classes. This is
+    /// the default `shape` of VolumeBindingArgs (`volumebinding/scorer.go`).
+    fn score(&self, node: &NodeInfo) -> i64 {
+        let uses = self.volumes.use_on(&self.claims, node.node());
+        if uses.is_empty() {
+            return 0;
+        }
+        let free = |&StorageUse { requested, capacity }: &StorageUse| {
+            if capacity == 0 || requested > capacity {
+                0
+            } else {
+                MAX_SCORE - (i128::from(requested) * i128::from(MAX_SCORE) / i128::from(capacity)) as i64
+            }
+        };
+        (uses.values().map(free).sum::<i64>() as f64 / uses.len() as f64).round() as i64
+    }
 }
 
 impl Filter for State<'_> {

@@ -298,7 +298,7 @@ impl<'p> Timed<'p> {
         self.sampling.percentage = profile.percentage_of_nodes_to_score().unwrap_or(self.percentage);
         match decide(profile, info, &self.snapshot, &mut self.sampling, &mut self.ties) {
             Decision::Node(slot) => Ok(slot),
-            Decision::Unschedulable(failure) => Err(failure.message),
+            Decision::Unschedulable(failure) => Err(failure.message.detailed),
         }
     }
 

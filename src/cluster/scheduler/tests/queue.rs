@@ -144,7 +144,7 @@ fn a_gated_pod_only_waits_for_the_removal_of_its_gates() {
     test.node_added(at(1), &node("big", "4", "a"));
     assert_eq!((test.pop(), test.queue.deadline()), (None, Time::NEVER));
     let open = test.snapshot.pod_info(&object("Pod", pod("p", "1")));
-    test.queue.update(at(2), open, because(5));
+    test.queue.update(at(2), open, because(5), KubernetesVersion::default());
     let queued = test.queue.pop().expect("a pod without gates is active");
     assert_eq!((queued.info.key, queued.cause), (Key::pod("default", "p"), because(5)));
 }
@@ -157,10 +157,10 @@ fn a_change_of_labels_but_not_of_status_makes_a_pod_active() {
     let mut changed = pod("p", "1");
     changed["status"] = json!({"conditions": [{"type": "PodScheduled", "status": "False"}]});
     let info = test.snapshot.pod_info(&object("Pod", changed.clone()));
-    test.queue.update(at(20), info, because(5));
+    test.queue.update(at(20), info, because(5), KubernetesVersion::default());
     assert_eq!(test.pop(), None);
     changed["metadata"]["labels"]["tier"] = json!("gold");
     let info = test.snapshot.pod_info(&object("Pod", changed));
-    test.queue.update(at(21), info, because(6));
+    test.queue.update(at(21), info, because(6), KubernetesVersion::default());
     assert_eq!(test.queue.pop().expect("a change of labels makes the pod active").cause, because(6));
 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use clustersim_base::Name;
 use clustersim_base::random::Seed;
+use clustersim_base::{KubernetesVersion, Name};
 use clustersim_objects::{Key, Object};
 use serde_json::{Value, json};
 
@@ -330,7 +330,7 @@ fn preemption_only_helps_against_conflicts_with_other_pods() {
     assert_eq!(explained.rejected["a"].code, Code::UnschedulableAndUnresolvable);
     let message = "0/2 nodes are available: 2 node(s) didn't match PersistentVolume's node affinity. no new claims to deallocate, \
                    preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling.";
-    assert_eq!(explained.message, message);
+    assert_eq!(explained.message.reported, message);
 }
 
 #[test]
@@ -357,7 +357,7 @@ fn a_reserved_volume_is_not_available_to_other_pods() {
     assert_eq!(feasible(&second, &snapshot), 2);
     // A profile without VolumeBinding reserves nothing.
     let filters = FILTERS.into_iter().filter(|id| *id != PluginId::VolumeBinding).collect();
-    let without = Profile::new(&ProfileConfig { filters, ..ProfileConfig::default() }, 0);
+    let without = Profile::new(&ProfileConfig { filters, ..ProfileConfig::default() }, 0, Default::default());
     assert!(snapshot.reserve(&without, &first, slot).is_empty());
     assert_eq!(feasible(&second, &snapshot), 2);
     // A newer version from the API replaces the assumed one.
@@ -374,7 +374,9 @@ fn changes_of_volumes_trigger_a_new_attempt_for_a_rejected_pod() {
     let hints = |event: ClusterEvent<'_>| -> Vec<PluginId> {
         let ids =
             [PluginId::VolumeRestrictions, PluginId::NodeVolumeLimits, PluginId::VolumeBinding, PluginId::VolumeZone];
-        ids.into_iter().filter(|id| plugins::plugin(*id, &Default::default()).hint(&event, cycle)).collect()
+        ids.into_iter()
+            .filter(|id| plugins::plugin(*id, &Default::default(), Default::default()).hint(&event, cycle))
+            .collect()
     };
     use PluginId::*;
     let (own, others) = (claim("data", json!({})), claim("other", json!({})));
@@ -412,12 +414,45 @@ fn changes_of_volumes_trigger_a_new_attempt_for_a_rejected_pod() {
     {
         let cycle = plugins::Cycle { pod, snapshot: &snapshot };
         let event = ClusterEvent::StorageChanged { old, new };
-        assert_eq!(plugins::plugin(VolumeBinding, &Default::default()).hint(&event, cycle), expected, "{}", pod.key);
+        assert_eq!(
+            plugins::plugin(VolumeBinding, &Default::default(), Default::default()).hint(&event, cycle),
+            expected,
+            "{}",
+            pod.key
+        );
     }
     let user = snapshot.pod_info(&bound_pod("user", "a", &["data"]));
     let hints = |event: ClusterEvent<'_>| -> bool {
         let cycle = plugins::Cycle { pod: &info, snapshot: &snapshot };
-        plugins::plugin(VolumeRestrictions, &Default::default()).hint(&event, cycle)
+        plugins::plugin(VolumeRestrictions, &Default::default(), Default::default()).hint(&event, cycle)
     };
     assert!(hints(ClusterEvent::PodRemoved(&user)));
+}
+
+#[test]
+fn since_1_37_the_node_with_the_most_free_storage_scores_highest() {
+    let capacity = |zone: &str, size: &str| {
+        let topology = json!({"matchLabels": {"topology.kubernetes.io/zone": zone}});
+        let fields = json!({"storageClassName": "later", "capacity": size, "nodeTopology": topology});
+        object("CSIStorageCapacity", zone, fields)
+    };
+    let mut objects = vec![
+        class("later", "disks", "WaitForFirstConsumer", json!({})),
+        object("CSIDriver", "disks", json!({"spec": {"storageCapacity": true}})),
+        claim("data", json!({})),
+        capacity("a", "20Gi"),
+        capacity("b", "50Gi"),
+    ];
+    let scores = |objects: &[Arc<Object>], release| {
+        let mut snapshot = snapshot(objects);
+        let info = snapshot.pod_info(&object("Pod", "web", pod("web", &["data"])));
+        let explained = explain(&Profile::default_of(release), &info, &snapshot, &mut Seed(1).stream("ties"));
+        let column = explained.plugins.iter().position(|plugin| *plugin == PluginId::VolumeBinding)?;
+        Some(["a", "b"].map(|node| explained.scores[node][column]))
+    };
+    assert_eq!(scores(&objects, KubernetesVersion::V1_36), None);
+    assert_eq!(scores(&objects, KubernetesVersion::V1_37), Some([75, 90]));
+    // The claim would fill half of an existing volume.
+    objects.push(volume("pv", Some("b"), json!({})));
+    assert_eq!(scores(&objects, KubernetesVersion::V1_37), Some([75, 50]));
 }

@@ -10,7 +10,7 @@ use clustersim_scheduler::policies::{
     self, Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Largest, MOST_GPUS, MOST_MODELS, PolicyMix, Prospect, WHOLE_GPU,
 };
 use clustersim_scheduler::trace::TracePods;
-use clustersim_scheduler::{Part, PlacementPolicy, SCORES, demand_of_spec};
+use clustersim_scheduler::{POLICY_SCORES, Part, PlacementPolicy, demand_of_spec};
 
 use crate::file;
 use crate::lower::{Lowering, at};
@@ -58,7 +58,7 @@ impl Lowering<'_> {
         alone: Option<&TracePods>,
     ) -> Option<Arc<PlacementPolicy>> {
         let written = written.filter(|written| has_scores(written))?;
-        let parts = self.parts(written, &SCORES.map(|(plugin, _)| plugin));
+        let parts = self.parts(written, &POLICY_SCORES);
         self.not_too_many_gpus(cluster);
         let models = self.models();
         let nodes = self.topology.nodes.iter().map(|node| &node.shape);

@@ -44,7 +44,7 @@ impl Lowering<'_> {
                 let filters = checks.iter().copied().filter(|check| profile.filters.contains(check)).collect();
                 ProfileConfig { filters, ..profile.clone() }
             };
-            Profiles::new(&scheduler.profiles.iter().map(only).collect::<Vec<_>>())
+            Profiles::new(&scheduler.profiles.iter().map(only).collect::<Vec<_>>(), scheduler.version)
         });
         let (mut found, mut pods) = (Vec::new(), Snapshot::default());
         for (key, object) in self.written_objects() {

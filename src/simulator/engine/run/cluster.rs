@@ -380,8 +380,13 @@ impl Actors for Cluster {
             }
             Address::Autoscaler => {
                 let config = &self.plan.cloud.as_ref().expect("only a plan with a cloud has this process").autoscalers;
-                self.autoscaler =
-                    Some(Box::new(Autoscaler::new(config, &timings.apiserver.kinds, server, stream("loops"))));
+                self.autoscaler = Some(Box::new(Autoscaler::new(
+                    config,
+                    timings.scheduler.version,
+                    &timings.apiserver.kinds,
+                    server,
+                    stream("loops"),
+                )));
             }
             Address::Proxy => {
                 self.proxy = Some(ServiceWatcher::new(server, self.service_ips.clone(), stream("watcher")))

@@ -6,9 +6,9 @@ use super::*;
 use crate::ProfileConfig;
 
 /// A cluster with a node, a storage class and the claim `data`. A pod that uses the claim is
-/// created after one second.
+/// created after one second. The release is 1.34, which nominates no pod before binding it.
 fn world(provisioner: &str) -> World {
-    world_of(provisioner, Config::default())
+    world_of(provisioner, Config { version: KubernetesVersion::V1_34, ..Config::default() })
 }
 
 fn world_of(provisioner: &str, config: Config) -> World {
@@ -90,6 +90,29 @@ fn a_pod_goes_back_to_the_queue_if_its_claim_loses_the_selected_node() {
         "{:#?}",
         world.log
     );
+}
+
+#[test]
+fn since_1_35_a_pod_is_nominated_while_its_volumes_are_bound() {
+    let mut world = world_of("disks.example.com", Config { version: KubernetesVersion::V1_35, ..Config::default() });
+    let nomination = |world: &World| {
+        world.objects[&Key::pod("default", "web")].object.as_pod().unwrap().status.nominated_node_name.clone()
+    };
+    world.run_until(Time::from_secs(2));
+    assert_eq!(world.texts()[1..], ["nominate web to node", "write PersistentVolumeClaim default/data"]);
+    assert_eq!(nomination(&world), "node");
+    // A failed binding ends the nomination, and the next attempt begins with a new one.
+    change_claim(&mut world, |claim| {
+        claim.meta.annotations.update(|annotations| drop(annotations.remove(SELECTED_NODE)));
+    });
+    world.run_until(Time::from_secs(3));
+    assert_eq!(nomination(&world), "");
+    world.run_until(Time::from_secs(8));
+    bind_claim(&mut world);
+    world.add("PersistentVolume", json!({"metadata": {"name": "pv"}}));
+    world.run_until(Time::from_secs(10));
+    let expected = ["nominate web to node", "write PersistentVolumeClaim default/data", "bind web to node"];
+    assert_eq!(world.texts()[5..], expected);
 }
 
 #[test]
