@@ -137,7 +137,7 @@ pub fn measure(nodes: u32, ask: Ask, quick: bool) -> SchedulingRate {
                         snapshot.place(info, &node);
                     }
                     Decision::Unschedulable(failure) => {
-                        panic!("the benchmark has room for all: {}", failure.message)
+                        panic!("the benchmark has room for all: {}", failure.message.detailed)
                     }
                 }
             }

@@ -14,8 +14,9 @@ use super::{Outcome, print_out};
 const HELP: &str = "\
 Exit status: 0 all decisions agree; 1 some differ; 2 a file can't be read or is not a recorded case.
 
-A case has a small cluster, pending pods, and kube-scheduler's decision for each pod. Other files in a folder are skipped.
-The field \"release\" names the release of a case, such as \"1.37\". Without it, the case is of 1.34.";
+A case has a small cluster, pending pods, and kube-scheduler's decision for each pod.
+Its field \"release\" names the release, such as \"1.37\". Without it, the case is of 1.34.
+Other files in a folder are skipped.";
 
 /// Compare the scheduler with recorded decisions of kube-scheduler.
 ///

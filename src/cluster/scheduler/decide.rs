@@ -147,7 +147,7 @@ pub(super) fn nominated_node(filters: &mut Filters<'_>) -> Option<Slot> {
         return None;
     }
     let slot = snapshot.nodes().slot(name)?;
-    filters.rejects(snapshot.nodes().info(slot)).is_none().then_some(slot)
+    filters.accept_nominated(snapshot.nodes().info(slot)).then_some(slot)
 }
 
 /// Checks nodes from `sampling.next` on, until enough of them are feasible.

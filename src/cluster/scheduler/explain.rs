@@ -39,8 +39,8 @@ pub struct CycleExplanation {
     /// The nomination for each of the best candidates for preemption, sorted by the node's name.
     /// The scheduler chooses one of them at random.
     pub nominations: Vec<Nomination>,
-    /// Why no node is feasible, if the scheduler chooses the first of `nominations`. Empty if a node
-    /// is feasible.
+    /// Why no node is feasible, if the scheduler chooses the first of `nominations`. Empty if a
+    /// node is feasible.
     pub message: FailureMessage,
 }
 

@@ -35,23 +35,32 @@ pub struct Filters<'a> {
 /// The nodes to which plugins have restricted a pod in PreFilter.
 struct Narrowed {
     nodes: Vec<Slot>,
-    /// The plugins that did so, sorted by name.
-    plugins: Vec<PluginId>,
+    /// The last plugin that did so.
+    plugin: PluginId,
+    /// The plugins that the rejection of the other nodes names, sorted by name.
+    named: Vec<PluginId>,
 }
 
 impl Narrowed {
+    fn name(&mut self, plugin: PluginId) {
+        if !self.named.contains(&plugin) {
+            self.named.push(plugin);
+            self.named.order_by_key(PluginId::to_string);
+        }
+    }
+
     /// The rejection of all other nodes. `ending` is appended to its reason.
     fn rejection(&self, ending: &str) -> Rejection {
-        let reason: Text = match self.plugins[..] {
+        let reason: Text = match self.named[..] {
             // Every pod of a DaemonSet gives this reason to all other nodes.
             [PluginId::NodeAffinity] => "node(s) didn't satisfy plugin(s) [NodeAffinity]".into(),
             _ => {
-                let names: Vec<String> = self.plugins.iter().map(PluginId::to_string).collect();
+                let names: Vec<String> = self.named.iter().map(PluginId::to_string).collect();
                 format!("node(s) didn't satisfy plugin(s) [{}]{ending}", names.join(" ")).into()
             }
         };
         let code = Code::UnschedulableAndUnresolvable;
-        Rejection { plugin: self.plugins[0], code, reasons: [reason].into(), in_pre_filter: true }
+        Rejection { plugin: self.plugin, code, reasons: [reason].into(), in_pre_filter: true }
     }
 }
 
@@ -81,10 +90,9 @@ impl<'a> Filters<'a> {
                     // Names of missing nodes are dropped. If no node is left, each node is
                     // rejected, not the pod as a whole.
                     let nodes = names.iter().filter_map(|name| cycle.snapshot.nodes().slot(name)).collect();
-                    let mut plugins = filters.narrowed.map_or_else(Vec::new, |narrowed| narrowed.plugins);
-                    plugins.push(plugin.id());
-                    plugins.order_by_key(PluginId::to_string);
-                    let narrowed = Narrowed { nodes, plugins };
+                    let named = filters.narrowed.map_or_else(Vec::new, |narrowed| narrowed.named);
+                    let mut narrowed = Narrowed { nodes, plugin: plugin.id(), named };
+                    narrowed.name(plugin.id());
                     if names.is_empty() {
                         return Err(narrowed.rejection(" simultaneously"));
                     }
@@ -109,6 +117,16 @@ impl<'a> Filters<'a> {
 
     pub fn is_narrowed(&self) -> bool {
         self.narrowed.is_some()
+    }
+
+    /// Checks the node to which the pod is nominated. As upstream, a plugin that rejects it is also
+    /// named in the rejection of the nodes that are not candidates.
+    pub(super) fn accept_nominated(&mut self, node: &NodeInfo) -> bool {
+        let Some(rejection) = self.rejects(node) else { return true };
+        if let Some(narrowed) = &mut self.narrowed {
+            narrowed.name(rejection.plugin);
+        }
+        false
     }
 
     /// Whether a [`Table`] alone decides which nodes are feasible.

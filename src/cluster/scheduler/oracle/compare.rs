@@ -138,8 +138,8 @@ fn reported_reasons(rejection: &Rejection, release: KubernetesVersion) -> Sorted
     rejection.reasons.iter().map(|reason| reworded(reason, release).unwrap_or(reason)).collect()
 }
 
-/// Whether both sides have excluded a node in PreFilter through the recorded plugin. If several
-/// plugins have restricted the nodes, a recording may name any one of them.
+/// Whether both sides have excluded a node in PreFilter through the recorded plugin. If the reason
+/// names several plugins, a recording may have only one of them. The message has them all.
 fn is_same_exclusion(recorded: &Value, ours: &Rejection) -> bool {
     let names = |plugin: &str| ours.reasons.iter().any(|reason| reason.split(['[', ' ', ']']).any(|it| it == plugin));
     recorded["stage"] == "PreFilter" && ours.in_pre_filter && recorded["plugin"].as_str().is_some_and(names)

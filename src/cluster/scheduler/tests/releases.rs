@@ -96,6 +96,17 @@ fn the_message_of_a_preemption_names_the_node() {
 }
 
 #[test]
+fn excluded_nodes_also_name_the_plugin_that_rejected_the_nominated_node() {
+    let objects = [node("a", "1", "a"), node("b", "4", "a")];
+    let mut incoming = with(pod("p", "2"), json!({"nodeName": "a"}));
+    incoming["status"] = json!({"nominatedNodeName": "a"});
+    let reasons = by_release(|release| explained(release, &objects, &incoming).rejected["b"].reasons[0].to_string());
+    let old = "node(s) didn't match the requested node name";
+    let new = "node(s) didn't satisfy plugin(s) [NodeName NodeResourcesFit]";
+    assert_eq!(reasons, [old, old, old, new, new]);
+}
+
+#[test]
 fn image_volumes_count_for_the_locality_of_images() {
     let mut with_model = node("a", "4", "a").as_node().unwrap().clone();
     with_model.status.images =
@@ -112,7 +123,8 @@ fn a_negative_namespace_selector_skips_the_namespaces_that_it_excludes() {
     let namespace = object("Namespace", json!({"metadata": {"name": "default", "labels": {"team": "a"}}}));
     let objects = [node("a", "4", "a"), namespace, object("Pod", bound("other", "1", "a", json!({})))];
     let mut incoming = with(pod("p", "1"), avoiding(&["web"]));
-    incoming["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"][0]["namespaceSelector"] =
+    let terms = &mut incoming["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    terms[0]["namespaceSelector"] =
         json!({"matchExpressions": [{"key": "team", "operator": "NotIn", "values": ["a"]}]});
     assert_eq!(by_release(|release| explained(release, &objects, &incoming).feasible), [0, 0, 0, 1, 1]);
 }
