@@ -104,6 +104,12 @@ pub fn compare(case: &Value) -> Result<OracleComparison, String> {
             // The recorder of cases with a release drops the nomination after an error too.
             let keeps_after_error = post_filter["code"] == "Error" && case["release"].is_null();
             keeps_nomination = post_filter["eligible"] == false || keeps_after_error;
+            // This matters if the last attempt has preempted pods too.
+            if let Some(node) = post_filter["nominated"].as_str() {
+                object = with_pod(&object, |pod| pod.status.nominated_node_name = Name::new(node));
+                nominate(&mut snapshot, &object, release);
+                keeps_nomination = true;
+            }
         }
         comparison.pods += 1;
         comparison.agreeing += usize::from(agrees);
