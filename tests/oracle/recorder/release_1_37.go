@@ -1,0 +1,60 @@
+//go:build kubernetes_1_37
+
+package main
+
+import (
+	"context"
+
+	v1 "k8s.io/api/core/v1"
+	policy "k8s.io/api/policy/v1"
+	"k8s.io/client-go/tools/events"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
+	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
+)
+
+const (
+	release      = "1.37"
+	modeOverride = fwk.ModeOverride
+	// VolumeBinding reads volumes and claims from the stores of the informers.
+	volumeCacheDelay = 0
+)
+
+type (
+	nodeScores     = fwk.NodePluginScores
+	nominatingInfo = fwk.NominatingInfo
+)
+
+func discardEvents(string) events.EventRecorderLogger {
+	return &events.FakeRecorder{}
+}
+
+func keepVictims(plugin *defaultpreemption.DefaultPreemption) {
+	plugin.Executor.PreemptPod = func(
+		context.Context, preemption.Candidate, preemption.ExecutorPreemptor, *v1.Pod, string,
+	) (bool, error) {
+		return false, nil
+	}
+}
+
+func (c *cluster) enqueue(pod *v1.Pod) {
+	c.scheduler.SchedulingQueue.Add(c.ctx, pod)
+}
+
+func (c *cluster) schedulePod(
+	profile framework.Framework, state fwk.CycleState, pod *v1.Pod,
+) (scheduler.ScheduleResult, error) {
+	queued := &framework.QueuedPodInfo{PodInfo: must(framework.NewPodInfo(pod))}
+	return c.scheduler.SchedulePod(c.ctx, profile, state, queued)
+}
+
+func (s *preemptionSpy) SelectVictimsOnNode(
+	ctx context.Context, state fwk.CycleState, pod *v1.Pod, node fwk.NodeInfo,
+	all []*preemption.DomainVictim, budgets []*policy.PodDisruptionBudget,
+) ([]*v1.Pod, int, *fwk.Status) {
+	victims, violations, status := s.Interface.SelectVictimsOnNode(ctx, state, pod, node, all, byName(budgets))
+	s.note(node, victims, violations, status)
+	return victims, violations, status
+}
