@@ -73,6 +73,11 @@ fn agrees_with_archive(release: &str) {
 }
 
 #[test]
+fn the_scheduler_decides_as_kube_scheduler_1_35_did() {
+    agrees_with_archive("1.35");
+}
+
+#[test]
 fn the_scheduler_decides_as_kube_scheduler_1_36_did() {
     agrees_with_archive("1.36");
 }
