@@ -1,4 +1,4 @@
-//! Who calls whom in a run, and which workloads answer for a Service.
+//! The calls between workloads in a run, and which workloads answer for a Service.
 
 use clustersim_base::{Map, SortedMap, SortedSet};
 use clustersim_objects::service::selects;

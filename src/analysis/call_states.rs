@@ -46,7 +46,7 @@ pub struct State {
     pub fact: Option<usize>,
 }
 
-/// Whom the states of an edge are about.
+/// The caller and the callee that the states of an edge describe.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Target {
     Callee,

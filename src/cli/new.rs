@@ -4,6 +4,7 @@ use std::io::{ErrorKind, Write};
 use std::path::PathBuf;
 
 use clap::Args;
+use clustersim_base::KubernetesVersion;
 use clustersim_scenario::file::fault_examples;
 
 use super::{Outcome, print_out};
@@ -69,8 +70,7 @@ impl New {
                 file.display()
             ));
         }
-        // The template has the name in quotes, since a name may consist of digits.
-        let text = TEMPLATE.replace("NAME", &self.name);
+        let text = template(&self.name);
         let mut opened = match std::fs::OpenOptions::new().write(true).create_new(true).open(&file) {
             Ok(opened) => opened,
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
@@ -90,6 +90,11 @@ impl New {
         print_out(&format!("wrote {0}. Run it with: sim run {0}\n", file.display()));
         Outcome::Held
     }
+}
+
+/// The template has the name in quotes, since a name may consist of digits.
+fn template(name: &str) -> String {
+    TEMPLATE.replace("RELEASE", KubernetesVersion::NEWEST_JUDGED.name()).replace("NAME", name)
 }
 
 #[cfg(test)]

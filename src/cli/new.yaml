@@ -13,6 +13,8 @@ duration: 6m
 seed: 1
 
 cluster:
+  # The release of Kubernetes that all components follow.
+  kubernetesVersion: "RELEASE"
   # Groups of identical nodes: worker-1 to worker-4, assigned to the zones in turn.
   nodes:
     - name: worker

@@ -134,7 +134,7 @@ pub struct Whatif {
     #[arg(long, help_heading = headings::NODES)]
     drain_force: bool,
     /// How many nodes are replaced at the same time. With 0, the old node goes first. Default: 1.
-    #[arg(long, value_name = "N", requires = "replace_nodes", help_heading = headings::NODES)]
+    #[arg(long, value_name = "N", requires = "replacement", help_heading = headings::NODES)]
     surge: Option<u64>,
     /// The time from the order of a new node until it starts. Default: 1m.
     #[arg(long, value_name = "T", value_parser = |text: &str| time(text, 0), help_heading = headings::NODES)]
@@ -150,7 +150,7 @@ pub struct Whatif {
     #[arg(help_heading = headings::CLUSTER)]
     nodes: Option<u64>,
     /// The most virtual time from the first change on. Runs end earlier once they are steady.
-    /// Default: 30m, or 2h with a node autoscaler.
+    /// Default: 30m, 2h with a node autoscaler, or 10m for each node with --upgrade.
     #[arg(long, value_name = "T", value_parser = |text: &str| time(text, 1), help_heading = headings::RUNS)]
     until: Option<Duration>,
     /// Simulate every heartbeat and request, the run without the change even if the cluster is
@@ -391,7 +391,9 @@ impl Whatif {
         is_check_up: bool,
     ) -> Result<Prepared, Failure> {
         let seeds = self.seeds.as_deref().map(Seeds::of_question).transpose().map_err(|error| vec![error])?;
-        let brings_nodes = !self.changes.add_nodes.is_empty() || !self.changes.replace_nodes.is_empty();
+        let brings_nodes = !self.changes.add_nodes.is_empty()
+            || !self.changes.replace_nodes.is_empty()
+            || self.changes.upgrade.is_some();
         let Manifests { base, inputs, .. } = manifests;
         let (named, rendered) = self.places();
         let named = named.or(self.context.as_ref());
@@ -425,7 +427,7 @@ impl Whatif {
         ];
         if let Some((flag, _)) = idle.into_iter().find(|(_, is_given)| *is_given && !brings_nodes) {
             let error = InputError::new(flag, None, "", "no change brings new nodes".to_owned());
-            return Err(error.expecting("--add-nodes or --replace-nodes").into());
+            return Err(error.expecting("--add-nodes, --replace-nodes or --upgrade").into());
         }
         let question = Question {
             changes,

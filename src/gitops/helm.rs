@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use clustersim_base::KubernetesVersion;
 use clustersim_base::digest::key_hash;
 use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
@@ -149,7 +148,7 @@ impl Renderer<'_> {
     fn run_template(&self, path: &Path, release: &Release, api_versions: &[String]) -> Result<Input, Problem> {
         let options = &release.options;
         let mut helm = self.program("helm")?;
-        let version = options.kube_version.as_deref().unwrap_or(KubernetesVersion::V1_34.git_version());
+        let version = options.kube_version.as_deref().unwrap_or(self.kubernetes.git_version());
         helm.arg("template").arg(format!("--kube-version={version}"));
         helm.args(options.is_upgrade.then_some("--is-upgrade")).args(options.skips_hooks.then_some("--no-hooks"));
         helm.args(options.skips_schema.then_some("--skip-schema-validation"));
@@ -157,10 +156,14 @@ impl Renderer<'_> {
         helm.args(options.api_versions.iter().map(|version| format!("--api-versions={version}")));
         if options.api_versions.is_empty() {
             // Without a cluster, Helm knows no kinds, and charts fall back to removed API versions.
-            helm.args(Kind::built_in().map(|kind| format!("--api-versions={}/{}", kind.api_version(), kind.name())));
+            let served = Kind::built_in().filter(|kind| kind.is_served_in(self.kubernetes));
+            helm.args(served.map(|kind| format!("--api-versions={}/{}", kind.api_version(), kind.name())));
             helm.args(api_versions.iter().map(|version| format!("--api-versions={version}")));
         }
         let mut assumptions = Vec::new();
+        if options.kube_version.is_none() {
+            assumptions.push(format!("charts are rendered for Kubernetes {}", self.kubernetes));
+        }
         let chart = match &release.chart {
             Chart::Local(folder) => {
                 let mut reach = Reach::default();

@@ -24,8 +24,8 @@ mod render;
 use std::path::{Path, PathBuf};
 
 use addresses::Addresses;
-use clustersim_base::SortedSet;
 use clustersim_base::words::some_of;
+use clustersim_base::{KubernetesVersion, SortedSet};
 use clustersim_git::Ancestry;
 use clustersim_manifest::InputError;
 use clustersim_scenario::custom_kinds::CustomKinds;
@@ -82,6 +82,8 @@ pub struct Request<'a> {
     pub path: &'a str,
     pub namespace: Option<&'a str>,
     pub kinds: &'a CustomKinds,
+    /// The release of Kubernetes for which charts are rendered.
+    pub release: KubernetesVersion,
     /// Whether the question also needs the manifests that the change does not reach.
     pub needs_all: bool,
     /// Whether a folder has the results of `sim`.
@@ -134,6 +136,7 @@ impl RenderOptions {
             checkout: files.of(side),
             addresses: &addresses,
             namespace: request.namespace,
+            kubernetes: request.release,
         });
         let is_stated = self.render.is_some() || self.release.is_some() || !self.values.is_empty();
         let mut clusters = if !is_stated && pointers::are_in_folder(&files) {

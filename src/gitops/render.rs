@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+use clustersim_base::KubernetesVersion;
 use clustersim_base::{Order, SortedMap};
 use clustersim_manifest::{Stream, Warning, parse_manifests};
 use clustersim_scenario::manifest_files::{CHART, is_prose};
@@ -29,6 +30,7 @@ pub struct Renderer<'a> {
     pub checkout: Checkout<'a>,
     pub addresses: &'a Addresses,
     pub namespace: Option<&'a str>,
+    pub kubernetes: KubernetesVersion,
 }
 
 /// Why there are no manifests.

@@ -70,11 +70,8 @@ pub fn scenario(state: &ImportState, settings: ScenarioSettings, syntax: Syntax)
 
 /// The simulated release that is nearest to that of the newest kubelet.
 fn release(state: &ImportState) -> &'static str {
-    let minor = |version: &str| version.split('.').nth(1)?.parse::<u32>().ok();
-    let newest =
-        state.nodes().filter_map(|node| minor(node.status.rest.get("nodeInfo")?["kubeletVersion"].as_str()?)).max();
-    let names = KubernetesVersion::ALL.map(|(name, _)| name);
-    names.into_iter().find(|name| newest.is_some() && minor(name) >= newest).unwrap_or(names[names.len() - 1])
+    let newest = state.nodes().filter_map(|node| node.status.kubelet_minor()).max();
+    newest.map_or(KubernetesVersion::default(), KubernetesVersion::nearest).name()
 }
 
 /// Each object as JSON. A pod with the spec of an earlier one only names that pod.

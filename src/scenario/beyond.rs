@@ -1,7 +1,7 @@
 //! Takes out of a manifest what its cluster may accept, although our types of the API refuse it:
 //! the new values of old fields, and any unknown field if the release is newer than our tables.
 
-use clustersim_base::KubernetesVersion;
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use clustersim_manifest::upstream::Type;
 use clustersim_manifest::{Entry, InputError, Node, Place, Value, short, suggestion};
 
@@ -38,7 +38,8 @@ fn take_from(upstream: Type, node: &mut Node, release: KubernetesVersion, taken:
     };
     for mut entry in std::mem::take(entries) {
         let why = if new_value.is_some_and(|(field, _)| field == entry.key) {
-            Some(format!("the {} {} is not simulated, and needs a feature gate", entry.key, entry.node.to_json()))
+            let gate = if entry.key == "minReplicas" { "" } else { ", and needs a feature gate" };
+            Some(format!("the {} {} is not simulated{gate}", entry.key, entry.node.to_json()))
         } else if let Some((name, inner)) = upstream.fields().find(|(name, _)| *name == entry.key) {
             if let Some(inner) = inner.filter(|_| name != "status") {
                 take_from(inner, &mut entry.node, release, taken);
@@ -54,7 +55,7 @@ fn take_from(upstream: Type, node: &mut Node, release: KubernetesVersion, taken:
     }
 }
 
-/// The field of a struct whose value 1.34 refuses, and the first release that may accept it.
+/// The field of a struct whose value is not simulated, and the first release that may accept it.
 fn field_with_new_value(upstream: Type, node: &Node) -> Option<(&'static str, KubernetesVersion)> {
     let is_one_of = |node: &Node, field, values: &[&str]| {
         node.get(field).and_then(Node::as_str).is_some_and(|it| values.contains(&it))
@@ -68,7 +69,7 @@ fn field_with_new_value(upstream: Type, node: &Node) -> Option<(&'static str, Ku
             // Without pods, only these metrics have values.
             let Value::List(metrics) = &node.get("metrics")?.value else { return None };
             let can_wake = metrics.iter().any(|metric| is_one_of(metric, "type", &["Object", "External"]));
-            can_wake.then_some(("minReplicas", KubernetesVersion::V1_37))
+            can_wake.then_some(("minReplicas", ReleaseRule::ScaleToZero.since()))
         }
         _ => None,
     }
@@ -76,9 +77,14 @@ fn field_with_new_value(upstream: Type, node: &Node) -> Option<(&'static str, Ku
 
 fn unknown_field(upstream: Type, entry: &Entry) -> Option<String> {
     // An unknown key of a variable is mostly the rest of a confidential value with a comma.
-    if upstream.has_newer_field(&entry.key) || entry.node.value == Value::Null || upstream.name() == "EnvVar" {
+    if entry.node.value == Value::Null || upstream.name() == "EnvVar" {
         return None;
     }
     let hint = suggestion(&entry.key, upstream.fields().map(|(name, _)| name));
-    Some(format!("Kubernetes up to 1.37 has no field {} in a {}{hint}", short(&entry.key), upstream.name()))
+    Some(format!(
+        "Kubernetes up to {} has no field {} in a {}{hint}",
+        KubernetesVersion::NEWEST_JUDGED,
+        short(&entry.key),
+        upstream.name()
+    ))
 }

@@ -21,7 +21,7 @@ use serde_json::Value;
 /// The name of the journal in the folder of a served run.
 pub const FILE: &str = "journal.jsonl";
 /// `rules` must grow whenever the same inputs give a served cluster other revisions or times.
-pub const HEADER: &str = r#"{"format":2,"rules":5}"#;
+pub const HEADER: &str = r#"{"format":2,"rules":6}"#;
 /// Begins a line in which confidential values are replaced.
 pub const MASKED: &str = r#"{"masked":true,"#;
 
@@ -80,7 +80,8 @@ pub fn edition(header: &str) -> Option<Edition> {
     match header["format"].as_u64()? {
         1 => Some(Edition::First),
         2 if header["rules"].is_null() => Some(Edition::Second),
-        2 => Some(Edition::Third),
+        2 if header["rules"].as_u64() < Some(6) => Some(Edition::Third),
+        2 => Some(Edition::Fourth),
         _ => None,
     }
 }

@@ -45,6 +45,7 @@ pub mod plain;
 mod plain_trace;
 #[doc(hidden)]
 pub mod pools;
+pub mod release_rules;
 pub mod secrets;
 #[doc(hidden)]
 pub mod served;

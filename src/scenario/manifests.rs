@@ -1,5 +1,5 @@
 //! Turns Kubernetes manifests into objects. The [`Intake`] decides whether a manifest is valid.
-//! The checks against the types of Kubernetes 1.34 and of the simulator find all wrong values at
+//! The checks against the types of Kubernetes and of the simulator find all wrong values at
 //! once, with their places, and the fields without effect. A valid manifest stays as it is written:
 //! it gets its defaults and passes admission in `apiserver`.
 //!
@@ -11,8 +11,8 @@ use std::sync::Arc;
 use clustersim_base::{KubernetesVersion, Name};
 use clustersim_manifest::check::{self, Check, Unknown};
 use clustersim_manifest::kinds::{self, UsedKinds};
-use clustersim_manifest::upstream::{Type, newer_fields, without_nulls};
-use clustersim_manifest::violations::{Written, quoted, warning};
+use clustersim_manifest::upstream::{Type, first_release_with, without_nulls};
+use clustersim_manifest::violations::{OTHER_RELEASE, Written, quoted, warning};
 use clustersim_manifest::{
     Concern, Entry, Errors, InputError, NOT_MODELLED, Node, Path, Place, Pruned, Value, Warning, may_be_served,
     refusal, short,
@@ -86,7 +86,7 @@ pub struct Destination<'a> {
 type LiveAndApplied = (Arc<Object>, Object);
 
 const EMPTY_CLUSTER: Destination =
-    Destination { strictness: Strictness::Ignore, release: KubernetesVersion::V1_34, update: &|_| None };
+    Destination { strictness: Strictness::Ignore, release: KubernetesVersion::NEWEST_JUDGED, update: &|_| None };
 
 /// Reads one document at `path` of a file: an object, or a list of objects. Adds errors to `errors`
 /// and returns only the objects that can be simulated.
@@ -179,7 +179,7 @@ impl Reader<'_> {
         if let Some(kind) = self.kinds.find(api_version, kind_name) {
             let rest = self.without_unknown_parts(node, path);
             let node = rest.as_ref().unwrap_or(node);
-            self.warn_of_newer_fields(node, path);
+            self.warn_of_disabled_fields(kind, node, path);
             match kind {
                 Kind::Data(_) => self.data(kind, node, path),
                 modelled => self.object(modelled, node, path),
@@ -189,7 +189,7 @@ impl Reader<'_> {
                 self.file,
                 kind_node.place,
                 path.key("kind").as_str(),
-                format!("\"{kind_name}\" is not a kind of Kubernetes 1.34"),
+                format!("\"{kind_name}\" is not a kind of Kubernetes"),
             );
             self.errors.push(error.suggesting(kind_name, kinds::known()));
         }
@@ -206,17 +206,15 @@ impl Reader<'_> {
         Some(rest)
     }
 
-    fn warn_of_newer_fields(&mut self, node: &Node, path: &Path) {
-        for field in newer_fields(node) {
+    /// The run keeps these fields, since a cluster may have their gates turned on.
+    fn warn_of_disabled_fields(&mut self, kind: Kind, node: &Node, path: &Path) {
+        let release = self.destination.release;
+        for field in undecided::disabled_in_manifest(kind, release, node) {
             let name = node.at("metadata.name").and_then(Node::as_str).unwrap_or_default();
-            let concern = if undecided::is_about_placement(&field) {
-                Concern::Undecided(name.to_owned())
-            } else {
-                Concern::Other
-            };
-            let message = format!("{}: {}", short(name), undecided::words_for(&field));
-            let (file, path) = (self.file.to_owned(), path.as_str().to_owned());
-            self.read.warnings.push(Warning { concern, file, place: field.entry.key_place, path, message });
+            let is_decisive = undecided::is_decisive(&field);
+            let concern = if is_decisive { Concern::Undecided(name.to_owned()) } else { Concern::Other };
+            let message = format!("{}: {}", short(name), undecided::words_for(&field, release));
+            self.warn(concern, (node, path), &Path::new(&field.path), message);
         }
     }
 
@@ -245,6 +243,9 @@ impl Reader<'_> {
             }
             let changes = object.as_ref().map(|object| self.as_update(object, &mut reading)).unwrap_or_default();
             let written = Written { file: self.file, node: &decoded.root, path };
+            for field in reading.unknown_fields.iter().filter(|field| has_right_types && !field.starts_with("status")) {
+                wrong.push(written.field_of_other_release(self.destination.release, field));
+            }
             for violation in &reading.violations {
                 let original = decoded.original(&quoted(&violation.path));
                 if !tree.has_removed(&original) {
@@ -283,14 +284,20 @@ impl Reader<'_> {
         let namespace = Some(document.text("metadata.namespace")).filter(|it| !it.is_empty()).unwrap_or("default");
         let namespace = kind.namespaced().then_some(namespace).into();
         put(part(&mut document, "metadata"), "namespace", namespace);
-        Intake::new(kind, self.kinds.version(kind, document.text("apiVersion"))).accept(document)
+        Intake::new(kind, self.kinds.version(kind, document.text("apiVersion")), self.destination.release)
+            .accept(document)
     }
 
     /// If the object exists, keeps only the violations that its update adds to the live version.
     /// Returns the changes that are forbidden.
     fn as_update(&self, object: &Object, reading: &mut Reading) -> Vec<Violation> {
         let Some((old, new)) = (self.destination.update)(object) else { return Vec::new() };
-        let intake = Intake::new(new.kind(), self.kinds.version(new.kind(), new.to_json().text("apiVersion")));
+        let version = self.kinds.version(new.kind(), new.to_json().text("apiVersion"));
+        let intake = Intake::new(new.kind(), version, self.destination.release);
+        if !new.kind().is_custom() {
+            // The cluster has stored these fields, so it is newer than the scenario says.
+            reading.unknown_fields.retain(|field| !old.to_json().has(field));
+        }
         let (update, mut changes) = (intake.update(&old, &new), intake.forbidden_changes(&old, &new));
         reading.violations.retain(|violation| update.violations.contains(violation));
         changes.retain(|change| !reading.violations.contains(change));
@@ -377,14 +384,41 @@ impl Reader<'_> {
         let unknown = reading.unknown_fields.iter().filter_map(|field| written.unknown_field(version?, field));
         let mut errors: Vec<InputError> = unknown.chain(self.wrong_version(kind, node, path)).collect();
         let is_fatal = reading.is_unusable || (is_read && (object.is_none() || !errors.is_empty()));
-        let is_further = may_be_served(api_version, kind.name());
+        let is_further = may_be_served(api_version);
         match refusal(self.file, node, path) {
             Some(error) if !is_fatal => errors = vec![error],
-            // The rules of a version that is newer, or not stable yet, are unknown.
+            // The rules of a version that is not stable yet are unknown.
             _ if is_further && !kind.is_custom() && !kind.has_version(api_version) && !is_fatal => {}
-            _ => errors.extend(reading.violations.iter().map(|violation| written.error(violation))),
+            _ => {
+                errors.extend(self.of_other_releases(kind, object, written, &reading));
+                errors.extend(reading.violations.iter().map(|violation| written.error(violation)));
+            }
         }
         self.refuse(kind, written, errors, &changes, is_fatal);
+    }
+
+    /// The errors about a built-in kind without behaviour that this release lacks, or about such
+    /// fields. An object that the cluster has already shows that it serves the kind.
+    fn of_other_releases(
+        &self,
+        kind: Kind,
+        object: Option<&Object>,
+        written: Written,
+        reading: &Reading,
+    ) -> Vec<InputError> {
+        let (release, api_version) = (self.destination.release, kind.api_version());
+        if kind.is_custom() {
+            return Vec::new();
+        }
+        if let Some(first) = first_release_with(api_version, kind.name()).filter(|first| release < *first)
+            && object.and_then(self.destination.update).is_none()
+        {
+            let message = format!("Kubernetes {release} has no {kind} in {api_version}, which came with {first}");
+            let (place, path) = (written.node.place_of("kind"), written.path.key("kind"));
+            return vec![InputError::new(self.file, place, path.as_str(), message).expecting(OTHER_RELEASE)];
+        }
+        let fields = reading.unknown_fields.iter().filter(|field| !field.starts_with("status"));
+        fields.map(|field| written.field_of_other_release(release, field)).collect()
     }
 
     /// The error if a manifest names no version of its kind, as far as those are known.

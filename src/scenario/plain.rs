@@ -86,9 +86,13 @@ pub fn names_manifests(named: &str) -> bool {
 
 /// The release that the scenario will have. Its manifests are checked before it exists.
 fn release(cluster: Option<&Loaded>, sets: &[String]) -> KubernetesVersion {
-    let set = sets.iter().rev().find_map(|set| set.strip_prefix("cluster.kubernetesVersion="));
-    let given = set.and_then(|value| serde_json::from_str::<crate::file::Release>(value).ok());
-    given.map(|release| release.0).or(cluster.map(|it| it.plan.timings.kubelet.version)).unwrap_or_default()
+    release_in(sets).or(cluster.map(|it| it.plan.release())).unwrap_or_default()
+}
+
+/// The release that a `--set` gives.
+pub fn release_in(sets: &[String]) -> Option<KubernetesVersion> {
+    let value = sets.iter().rev().find_map(|set| set.strip_prefix("cluster.kubernetesVersion="))?;
+    KubernetesVersion::named(value.trim_matches(['"', '\'']))
 }
 
 impl Plain<'_> {

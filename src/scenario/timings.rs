@@ -217,7 +217,8 @@ overrides! {
     ControllerManagerTimings for clustersim_controllers::Config {
         /// The average request rate of each controller's client. Default 20/s.
         client_qps: Rate in REQUESTS => client_qps_milli,
-        /// How many requests a controller's client may send at once above that rate. Default 30.
+        /// How many requests a controller's client may send at once above the rate of `clientQps`.
+        /// Default 30.
         client_burst: u64 in COUNT => client_burst,
         /// How long other candidates wait after the leader's last renewal before they take over.
         /// Default 15s.
@@ -237,7 +238,8 @@ overrides! {
         /// How many unhealthy nodes per zone get the NoExecute taint, which evicts their pods.
         /// Default 0.1/s.
         node_eviction_rate: Rate in EVICTIONS => node_eviction_rate_milli,
-        /// The same rate for a large zone in which many nodes are unhealthy. Default 0.01/s.
+        /// Replaces `nodeEvictionRate` in a large zone in which many nodes are unhealthy. Default
+        /// 0.01/s.
         secondary_node_eviction_rate: Rate in EVICTIONS => secondary_node_eviction_rate_milli,
         /// A zone with more nodes than this is large. In a smaller one evictions stop when many
         /// nodes are unhealthy. Default 50.
@@ -269,7 +271,8 @@ overrides! {
     SchedulerTimings for clustersim_scheduler::Config {
         /// The average request rate of the scheduler's client. Default 50/s.
         client_qps: Rate in REQUESTS => client_qps_milli,
-        /// How many requests the client may send at once above that rate. Default 100.
+        /// How many requests the client may send at once above the rate of `clientQps`.  Default
+        /// 100.
         client_burst: u64 in COUNT => client_burst,
         /// How long other candidates wait after the leader's last renewal before they take over.
         /// Default 15s.
@@ -294,7 +297,8 @@ overrides! {
     KubeletTimings for clustersim_kubelet::Config {
         /// The average request rate of each kubelet's client. Default 50/s.
         client_qps: Rate in REQUESTS => client_qps_milli,
-        /// How many requests the client may send at once above that rate. Default 100.
+        /// How many requests the client may send at once above the rate of `clientQps`.  Default
+        /// 100.
         client_burst: u64 in COUNT => client_burst,
         /// How long a node's Lease is valid. The kubelet renews it after a quarter of this time.
         /// Default 40s.
@@ -332,7 +336,8 @@ overrides! {
         /// off. Default 85.
         #[serde(rename = "imageGCHighThresholdPercent")]
         image_gc_high_threshold_percent: u64 in PERCENT => image_gc.high_percent,
-        /// Stop removing images at this many per cent. Default 80.
+        /// Stop removing unused images when images use this many per cent of their disk. Default
+        /// 80.
         #[serde(rename = "imageGCLowThresholdPercent")]
         image_gc_low_threshold_percent: u64 in PERCENT => image_gc.low_percent,
         /// Keep images that were pulled more recently than this. Default 2m.
@@ -355,7 +360,8 @@ overrides! {
         /// Evict a pod when less memory than this has been available for `evictionSoftGracePeriod`.
         /// Default 0.
         eviction_soft_memory: Bytes in MEMORY => eviction.soft_memory,
-        /// See `evictionSoftMemory`. Default 0s.
+        /// How long less memory than `evictionSoftMemory` must be available before a pod is
+        /// evicted. Default 0s.
         eviction_soft_grace_period: Span in DELAY => eviction.soft_grace_period,
         /// How much more memory than a threshold must be available before evictions end. Default 0.
         eviction_minimum_reclaim: Bytes in MEMORY => eviction.minimum_reclaim,

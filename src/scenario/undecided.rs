@@ -1,8 +1,11 @@
 //! What decides where or when pods run, and is not simulated. A verdict about such pods is unsure.
 
-use clustersim_manifest::upstream::NewerField;
-use clustersim_objects::Object;
+use clustersim_base::{KubernetesVersion, ReleaseRule};
+use clustersim_manifest::Node;
+use clustersim_objects::intake::Intake;
+use clustersim_objects::intake::gates::{DisabledField, disabled_fields};
 use clustersim_objects::pod::RESTART_ALL;
+use clustersim_objects::{Kind, Object};
 
 const QUEUE_LABEL: &str = "kueue.x-k8s.io/queue-name";
 /// The labels of the coscheduling plugin. Volcano and YuniKorn have a `schedulerName` instead.
@@ -69,13 +72,28 @@ impl Undecided {
     }
 }
 
-/// Whether a field of a later release is about gangs or evictions.
-pub fn is_about_placement(field: &NewerField) -> bool {
-    let name = field.entry.key.as_str();
-    GANG_FIELDS.contains(&name)
-        || [("JobSpec", "scheduling"), ("PodSpec", "evictionResponders")].contains(&(field.of, name))
+/// The fields of a manifest that the release has, but drops by default.
+pub fn disabled_in_manifest(kind: Kind, release: KubernetesVersion, manifest: &Node) -> Vec<DisabledField> {
+    if kind.is_custom() {
+        return Vec::new();
+    }
+    let mut document = manifest.to_json();
+    let mut fields = disabled_fields(kind, release, &document);
+    if !fields.is_empty() {
+        let unknown = Intake::new(kind, None, release).decode(&mut document).unwrap_or_default();
+        fields.retain(|field| !unknown.contains(&field.path));
+    }
+    fields
 }
 
-pub fn words_for(field: &NewerField) -> String {
-    format!("the field {} is not simulated, and Kubernetes before 1.{} refuses it", field.entry.key, field.release)
+/// Whether the field decides where or when pods run, if its gate is on.
+pub fn is_decisive(field: &DisabledField) -> bool {
+    GANG_FIELDS.contains(&field.name())
+        || matches!(field.name(), "scheduling" | "evictionResponders")
+        || field.gate.rule == Some(ReleaseRule::ContainerRestartRules)
+}
+
+pub fn words_for(field: &DisabledField, release: KubernetesVersion) -> String {
+    let (name, gate) = (field.name(), field.gate.name);
+    format!("Kubernetes {release} drops the field {name}, unless the feature gate {gate} is turned on")
 }

@@ -3,6 +3,7 @@
 
 use clustersim_apiserver::catalog::Subresource;
 use clustersim_apiserver::{Catalog, Resource};
+use clustersim_base::KubernetesVersion;
 use clustersim_objects::resource::group_of;
 use serde_json::{Value, json};
 
@@ -39,7 +40,7 @@ pub fn answer(catalog: &Catalog, path: &[&str], is_aggregated: bool, host: &str)
         names.into_iter().map(of_group)
     };
     let document = match *path {
-        ["version"] => version(),
+        ["version"] => version(catalog.release()),
         ["api"] if is_aggregated => return Some((aggregated(&[of_group("")]), AGGREGATED)),
         ["apis"] if is_aggregated => return Some((aggregated(&named_groups().collect::<Vec<_>>()), AGGREGATED)),
         ["api"] => json!({
@@ -67,15 +68,15 @@ pub fn answer(catalog: &Catalog, path: &[&str], is_aggregated: bool, host: &str)
 
 /// The version of the API that is served. Helm compares `gitVersion` with the range of a chart, and
 /// such a range ignores what follows the plus sign.
-fn version() -> Value {
+fn version(release: KubernetesVersion) -> Value {
     json!({
         "major": "1",
-        "minor": "34",
+        "minor": release.minor().to_string(),
         "emulationMajor": "1",
-        "emulationMinor": "34",
+        "emulationMinor": release.minor().to_string(),
         "minCompatibilityMajor": "1",
-        "minCompatibilityMinor": "33",
-        "gitVersion": "v1.34.3+clustersim",
+        "minCompatibilityMinor": (release.minor() - 1).to_string(),
+        "gitVersion": format!("{}+clustersim", release.git_version()),
         "gitCommit": "",
         "gitTreeState": "",
         "buildDate": "1970-01-01T00:00:00Z",

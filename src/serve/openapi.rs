@@ -42,7 +42,10 @@ impl Documents {
                 kept.take_if(|(built, _)| !built.describes(&sources));
                 let (Built { json, .. }, protobuf) = kept.get_or_insert_with(|| {
                     let custom = described().filter(|resource| resource.custom.is_some());
-                    let document = v2::document(&custom.map(|it| (&*it.api_version, served(it))).collect::<Vec<_>>());
+                    let document = v2::document(
+                        catalog.release(),
+                        &custom.map(|it| (&*it.api_version, served(it))).collect::<Vec<_>>(),
+                    );
                     (Built { sources, json: document.to_string().into() }, v2::protobuf(&document).into())
                 });
                 let wants_protobuf = accept.contains("proto-openapi.spec.v2");
@@ -67,7 +70,7 @@ impl Documents {
         }
         all.retain(|known, _| described().any(|resource| resource.api_version == *known));
         let served: Vec<Served<'_>> = resources.into_iter().map(served).collect();
-        let json = Bytes::from(openapi::document(&api_version, &served).to_string());
+        let json = Bytes::from(openapi::document(catalog.release(), &api_version, &served).to_string());
         all.insert(api_version, Built { sources, json: json.clone() });
         Some((JSON, json))
     }

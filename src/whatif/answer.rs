@@ -12,7 +12,7 @@ use serde::Serialize;
 use crate::Assumption;
 use crate::accept::{Acceptance, Accepted};
 use crate::change::experiment::Experiment;
-use crate::judge::{About, Class, Finding, SharedGraph};
+use crate::judge::{About, Class, Finding, SharedGraph, Upgrade};
 use crate::run::fleet::FleetChange;
 
 pub use clustersim_analysis::harms::Verdict;
@@ -24,6 +24,7 @@ pub(crate) struct SeedResult {
     pub effects: Vec<String>,
     pub nodes: Option<FleetChange>,
     pub left_alone: Option<FleetChange>,
+    pub upgrade: Option<Upgrade>,
     pub unhealthy: Vec<String>,
     pub assumptions: Vec<Assumption>,
     pub took: Duration,
@@ -90,6 +91,9 @@ pub struct Answer {
     /// What the autoscaler does without a change, if a node comes or goes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_alone: Option<FleetChange>,
+    /// The releases and the changed rules of `--upgrade`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<Upgrade>,
     pub assumptions: Vec<String>,
     /// The findings that don't count for the verdict.
     pub accepted: Vec<Accepted>,
@@ -172,6 +176,7 @@ impl Answer {
             graph,
             nodes: shown.nodes,
             left_alone: shown.left_alone,
+            upgrade: shown.upgrade,
             assumptions,
             accepted,
             unmatched,

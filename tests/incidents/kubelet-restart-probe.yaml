@@ -1,4 +1,4 @@
-# A kubelet restarts under a pod with a readiness probe.
+# A kubelet restarts under a pod with a readiness probe. From 1.35 on, the pod stays ready.
 # summary Cause: kubelet down on worker-1
 # summary 61 failed from
 # explain svc/api: because of a fault: kubelet down on worker-1
@@ -7,6 +7,7 @@ version: 1
 name: kubelet-restart-probe
 duration: 4m
 cluster:
+  kubernetesVersion: "1.34"
   nodes:
   - name: worker
     count: 1

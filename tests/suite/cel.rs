@@ -30,13 +30,13 @@ fn texts(reading: &Reading) -> String {
 
 /// What is wrong with the definition.
 fn review(spec: &Value) -> String {
-    texts(&Intake::new(Kind::DEFINITION, None).accept(definition(spec)))
+    texts(&Intake::new(Kind::DEFINITION, None, Default::default()).accept(definition(spec)))
 }
 
 /// Creates a Pool, or updates one.
 fn write(schema: &Value, old: Option<&Value>, new: &Value) -> Reading {
     let (definition, object) = (definition(schema), |spec| Object::from_json(pool(spec)).unwrap());
-    let intake = Intake::new(object(new).kind(), Some(&definition["spec"]["versions"][0]));
+    let intake = Intake::new(object(new).kind(), Some(&definition["spec"]["versions"][0]), Default::default());
     old.map_or_else(|| intake.accept(pool(new)), |old| intake.update(&object(old), &object(new)))
 }
 

@@ -109,7 +109,7 @@ fn each_patch_names_its_object_and_command_and_is_no_manifest_and_survives_a_dep
                 Some(schema) => patch::strategic(schema, &mut live, &fields).unwrap(),
                 None => patch::merge(&mut live, &fields),
             }
-            let accept = |document| Intake::new(manifest.kind(), None).accept(document);
+            let accept = |document| Intake::new(manifest.kind(), None, Default::default()).accept(document);
             let known = accept(manifest.to_json()).violations;
             let patched = accept(live);
             assert_eq!(patched.violations, known, "seed {seed}: the patch is refused: {text}");

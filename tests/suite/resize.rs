@@ -138,8 +138,11 @@ fn the_same_seed_resizes_in_the_same_way() {
 
 #[test]
 fn a_resize_that_never_happens_is_named() {
-    let notes =
-        |cpu| runs::simulate_plan(runs::load_source(&scenario(vec![resize(cpu)]), &[]).plan).assumptions.join("; ");
+    // From 1.36 on, the API server refuses a resize beyond the node.
+    let release = ["cluster.kubernetesVersion=1.35"];
+    let notes = |cpu| {
+        runs::simulate_plan(runs::load_source(&scenario(vec![resize(cpu)]), &release).plan).assumptions.join("; ")
+    };
     assert_eq!(notes("500m"), "");
     assert_eq!(notes("60"), "the resize of 2 pods, such as db-0, did not happen: it is Infeasible");
 }

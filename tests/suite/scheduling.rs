@@ -116,7 +116,7 @@ fn plugins_are_merged_with_the_defaults_as_upstream_merges_them() {
     assert_eq!(default.scheduler_name.as_str(), "default-scheduler");
     assert_eq!(default.preemption, Some(CandidateLimits { percentage: 10, absolute: 5 }));
     assert_eq!(default.scores[0], (PluginId::ImageLocality, 9));
-    assert_eq!(default.scores.len(), 7);
+    assert_eq!(default.scores.len(), 9);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 The arguments are files and folders. Manifests also come from the YAML blocks of Markdown files.
 
-python3 -B real_server.py DIR/bin python3 -B examples.py examples.yaml | gzip -n > ../serve/examples.jsonl.gz
+python3 -B real_server.py FOLDER python3 -B examples.py examples.yaml | gzip -n > ../serve/defaults/RELEASE.jsonl.gz
 """
 
 import functools
@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml  # type: ignore[import-untyped]
-from refusals import send
+from refusals import print_release, send
 
 
 class Loader(yaml.SafeLoader):
@@ -113,6 +113,7 @@ def without_each_field(value: Any, path: str, seen: set[str]) -> Iterator[Any]:
 
 
 def main(paths: list[Path]) -> None:
+    print_release()
     seen: set[str] = set()
     for path in paths:
         for file in sorted(path.rglob("*")) if path.is_dir() else [path]:

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Prints src/api/fields/table.txt.
 
-    micromamba create -y -p DIR -c conda-forge kubernetes-server=1.34.3 etcd
-    python3 -B tests/upstream-types/generate.py DIR/bin > src/api/fields/table.txt
+    python3 -B tests/upstream-types/generate.py FOLDER... > src/api/fields/table.txt
 
-It starts etcd and kube-apiserver on loopback and reads the server's OpenAPI documents. These lack
-the protobuf numbers and don't say which zero values Go omits, so that comes from the program's file.
+Each FOLDER has the programs of one release, as `.ci/judges RELEASE etcd kube-apiserver` prints it.
+The script starts each server on loopback and reads its OpenAPI documents. These lack the protobuf
+numbers and don't say which zero values Go omits, so that comes from the program's file.
 """
 
 import json
@@ -15,11 +15,11 @@ from pathlib import Path
 from typing import Any
 
 from go_types import Program
-from real_server import real_server
+from real_server import Server, real_server, span
 
 Schema = dict[str, Any]
 
-HEADER = "# The types of the Kubernetes 1.34 API. tests/upstream-types writes this file, and table.rs explains it."
+HEADER = "# The types of the Kubernetes API. tests/upstream-types writes this file, and table.rs explains it."
 
 # Types that JSON does not show as a struct.
 LEAVES = {
@@ -38,13 +38,12 @@ LEAVES = {
 ANSWERS = {"APIGroup", "APIVersions", "WatchEvent"}
 
 
-def served_schemas(programs: Path) -> dict[str, Schema]:
+def served_schemas(server: Server) -> dict[str, Schema]:
     """The schemas of all OpenAPI documents of a new API server."""
-    with real_server(programs) as server:
-        schemas = {}
-        for path in json.loads(server.get("openapi/v3"))["paths"]:
-            schemas.update(json.loads(server.get(f"openapi/v3/{path}")).get("components", {}).get("schemas", {}))
-        return schemas
+    schemas = {}
+    for path in json.loads(server.get("openapi/v3"))["paths"]:
+        schemas.update(json.loads(server.get(f"openapi/v3/{path}")).get("components", {}).get("schemas", {}))
+    return schemas
 
 
 def short(name: str) -> str:
@@ -57,9 +56,11 @@ def reference(schema: Schema) -> str:
 
 
 class Table:
+    """The types of one release. Each has its head, and then its fields."""
+
     def __init__(self, schemas: dict[str, Schema], program: Program) -> None:
         self.schemas, self.program = schemas, program
-        self.lines: dict[str, str] = {}
+        self.lines: dict[str, list[str]] = {}
         for name, schema in schemas.items():
             kind = name.rsplit(".", 1)[-1]
             if "x-kubernetes-group-version-kind" in schema and kind not in ANSWERS and not kind.endswith("List"):
@@ -68,7 +69,7 @@ class Table:
     def add(self, name: str) -> None:
         if short(name) in self.lines:
             return
-        self.lines[short(name)] = ""
+        self.lines[short(name)] = []
         schema, (*package, kind) = self.schemas[name], name.split(".")
         head = [short(name)]
         versions = schema.get("x-kubernetes-group-version-kind", [])
@@ -85,7 +86,7 @@ class Table:
             ";".join([f"{key}:{self.shape(properties[key])}", *in_go[key], *self.marks(schema, key)])
             for key in first + sorted(set(properties) - set(first))
         ]
-        self.lines[short(name)] = "  ".join([";".join(head), *fields])
+        self.lines[short(name)] = [";".join(head), *fields]
 
     def go_fields(self, address: int, outer: list[str] | None) -> Iterator[tuple[str, list[str]]]:
         """The marks of each field that Go decides. `outer` has the numbers of embedded structs."""
@@ -133,10 +134,39 @@ class Table:
         if values := schema.get("items", schema.get("additionalProperties", schema)).get("enum"):
             yield "enum=" + ",".join(values)
 
-    def __str__(self) -> str:
-        return "\n".join([HEADER, *(line for _, line in sorted(self.lines.items()))])
+
+def field_order(text: str, head: str) -> tuple[bool, str]:
+    """A kind begins with `apiVersion` and `kind`."""
+    name = text.split(":")[0]
+    is_first = name in ("apiVersion", "kind") and (
+        ";of=" in head or head in ("meta.v1.Status", "meta.v1.DeleteOptions")
+    )
+    return not is_first, name
+
+
+def merged_line(by_release: dict[int, list[str]], releases: list[int]) -> str:
+    """One line for all releases. A field whose marks have changed appears once for each form."""
+    (head,) = {line[0] for line in by_release.values()}
+    minors: dict[str, list[int]] = {}
+    for minor, line in by_release.items():
+        for field in line[1:]:
+            minors.setdefault(field, []).append(minor)
+    fields = sorted(minors, key=lambda field: field_order(field, head))
+    own = list(by_release)
+    marked = [";".join([field, *span(minors[field], own)]) for field in fields]
+    return "  ".join([";".join([head, *span(own, releases)]), *marked])
+
+
+def main(folders: list[Path]) -> None:
+    tables = {}
+    for programs in folders:
+        with real_server(programs) as server:
+            tables[server.minor()] = Table(served_schemas(server), Program(programs / "kube-apiserver")).lines
+    releases = sorted(tables)
+    print(HEADER)
+    for name in sorted({name for table in tables.values() for name in table}):
+        print(merged_line({minor: tables[minor][name] for minor in releases if name in tables[minor]}, releases))
 
 
 if __name__ == "__main__":
-    programs = Path(sys.argv[1]).resolve()
-    print(Table(served_schemas(programs), Program(programs / "kube-apiserver")))
+    main([Path(argument).resolve() for argument in sys.argv[1:]])

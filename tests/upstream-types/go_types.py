@@ -1,6 +1,6 @@
 """Reads the struct types of a 64-bit Go program from the type descriptors in its ELF file.
 
-The layouts are those of the package internal/abi in Go 1.24.
+The layouts are those of the package internal/abi in Go 1.24 to 1.27.
 """
 
 import re
@@ -39,8 +39,11 @@ class Program:
         # constants before them, so the start is taken from the runtime's module data, which begins
         # with the address of the table of functions.
         functions = next(re.finditer(rb"\xf1\xff\xff\xff\0\0[\x01\x04]\x08", self.memory)).start()
-        module = self.memory.index(struct.pack("<Q", functions), sections[".noptrdata"][0])
-        self.start, end = self.words(module + 37 * 8, 2)
+        section = sections.get(".go.module", sections[".noptrdata"])
+        module = self.memory.index(struct.pack("<Q", functions), section[0])
+        # Since Go 1.27, a length stands between the start and the end.
+        self.start, *later = self.words(module + 37 * 8, 3)
+        end = max(later)
 
         self.structs: dict[tuple[str, str], int] = {}
         for address in range(self.start, end - 88, 8):

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Runs a command against a new kube-apiserver on loopback, as `sim serve -- COMMAND` does against the simulated one.
 
-micromamba create -y -p DIR -c conda-forge kubernetes-server=1.34.3 etcd
-python3 -B tests/upstream-types/real_server.py DIR/bin COMMAND...
+python3 -B tests/upstream-types/real_server.py "$(.ci/judges 1.37)" COMMAND...
 """
 
 import base64
+import json
 import os
 import secrets
+import signal
 import socket
 import ssl
 import subprocess
@@ -36,6 +37,9 @@ class Server:
         handlers = urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
         return urllib.request.build_opener(*handlers).open(request, timeout=60).read()
 
+    def minor(self) -> int:
+        return int(json.loads(self.get("version"))["minor"])
+
     def write_kubeconfig(self) -> None:
         authority = base64.b64encode((self.folder / "apiserver.crt").read_bytes()).decode()
         (self.folder / "kubeconfig").write_text(f"""\
@@ -44,6 +48,17 @@ contexts: [{{name: real, context: {{cluster: real, user: real}}}}]
 clusters: [{{name: real, cluster: {{server: "https://127.0.0.1:{self.port}", certificate-authority-data: {authority}}}}}]
 users: [{{name: real, user: {{token: "{self.token}"}}}}]
 """)
+
+
+def span(minors: list[int], releases: list[int]) -> list[str]:
+    """The marks `since` and `until` of an entry that only some of the releases have."""
+    assert minors == list(range(minors[0], minors[-1] + 1)), f"an entry of {minors} has come back"
+    marks = []
+    if minors[0] > releases[0]:
+        marks.append(f"since={minors[0]}")
+    if minors[-1] < releases[-1]:
+        marks.append(f"until={minors[-1]}")
+    return marks
 
 
 def free_port() -> int:
@@ -108,6 +123,8 @@ def real_server(programs: Path, controllers: str = "") -> Iterator[Server]:
 
 
 if __name__ == "__main__":
+    # An exception stops the servers, and the default action of the signal would not.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     with real_server(Path(sys.argv[1]).resolve(), CONTROLLERS) as real:
         variables = os.environ | {"KUBECONFIG": str(real.folder / "kubeconfig")}
         sys.exit(subprocess.run(sys.argv[2:], env=variables, check=False).returncode)

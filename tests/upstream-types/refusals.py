@@ -1,6 +1,6 @@
 """Sends random rules and mutated objects to the server of KUBECONFIG, and prints each request with its answer.
 
-python3 -B real_server.py DIR/bin python3 -B refusals.py FIRST_SEED COUNT | gzip -n > ../serve/refusals.jsonl.gz
+python3 -B real_server.py FOLDER python3 -B refusals.py FIRST_SEED COUNT | gzip -n > ../serve/refusals/RELEASE.jsonl.gz
 """
 
 import base64
@@ -21,6 +21,7 @@ import random_rules
 
 TEXTS = ["", "x", "A b", "x" * 64, "x" * 300, "x" * 1100, "-1", "1.5", "0,2", "False", "Failed", "Complete"]
 TEXTS += ["10.0.0.7", "127.0.0.1", "169.254.0.1", "0.0.0.0", "2001:db8::1", "a.example.com", "a/b/c"]
+TEXTS += ["10.0.0.0/24", "10.0.0.7/24", "010.0.0.7", "010.0.0.0/24", "::ffff:10.0.0.7", "1x"]
 SAMPLES = [json.loads(line) for line in Path(__file__).with_name("objects.jsonl").read_text().splitlines()]
 CONFIG = Path(os.environ["KUBECONFIG"]).read_text()
 
@@ -39,6 +40,10 @@ def send(method: str, path: str, body: object = None) -> tuple[int, dict]:
     connection.request(method, path, None if body is None else json.dumps(body, separators=(",", ":")), headers)
     response = connection.getresponse()
     return response.status, json.load(response)
+
+
+def print_release() -> None:
+    print(json.dumps({"release": "1." + send("GET", "/version")[1]["minor"]}))
 
 
 def record(method: str, path: str, body: object) -> None:
@@ -95,7 +100,7 @@ def write(draw: Random) -> None:
         whole = {"op": "add", "path": "/status", "value": document.get("status", {})}
         record("PATCH", f"{path}/o{number}/status?dryRun=All", [whole])
     elif draw.random() < 0.6:
-        record("POST", f"{path}?dryRun=All", named(document, "new"))
+        record("POST", f"{path}?dryRun=All", named(document, draw.choice(["new", "new", "new", "1new"])))
     else:
         record("PATCH", f"{path}/o{number}?dryRun=All", [operation])
 
@@ -127,6 +132,7 @@ def evict(draw: Random, name: str) -> None:
 
 
 def main(first: int, count: int) -> None:
+    print_release()
     while send("GET", "/api/v1/namespaces/default/serviceaccounts/default")[0] != 200:
         time.sleep(0.2)
     for number, sample in enumerate(SAMPLES):

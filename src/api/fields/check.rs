@@ -146,7 +146,7 @@ impl<'a> Walk<'a> {
 fn type_of(schema: &Schema) -> Option<&'static Type> {
     match schema {
         Schema::Named(id) => Some(id.get()),
-        _ => table::all().iter().filter(|of| of.api_version().is_some()).find(|of| std::ptr::eq(of.schema(), schema)),
+        _ => table::all().find(|of| of.has_schema(schema)),
     }
 }
 

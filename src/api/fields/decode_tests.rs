@@ -105,7 +105,7 @@ fn random_value(schema: &Schema, depth: u32, random: &mut Stream) -> Value {
 fn pruning_changes_nothing_the_second_time() {
     let mut random = Seed(1).stream("prune");
     let (mut accepted, mut refused) = (0, 0);
-    for of in table::all().iter().filter(|of| of.api_version().is_some()).flat_map(|of| [of; 10]) {
+    for of in table::types(Default::default()).iter().filter(|of| of.api_version().is_some()).flat_map(|of| [of; 10]) {
         let mut document = random_value(of.schema(), 0, &mut random);
         if prune(of.schema(), &mut document).is_err() {
             refused += 1;

@@ -1,6 +1,6 @@
 //! The fields of the Kubernetes API, and the work on JSON documents that they decide.
 //!
-//! `table.txt` lists every field of Kubernetes 1.34 with its type, protobuf number, merge key and
+//! `table.txt` lists every field of each release with its type, protobuf number, merge key and
 //! enumeration. `table` reads it into a [`Schema`], and [`custom`] makes one of the OpenAPI schema
 //! of a custom resource. The other modules take a schema and a document:
 //!
@@ -21,8 +21,8 @@ pub mod check;
 pub mod custom;
 #[cfg(test)]
 mod decode_tests;
-pub mod newer;
 pub mod openapi;
+pub mod optional_kinds;
 pub mod patch;
 pub mod protobuf;
 mod schema;

@@ -202,8 +202,8 @@ impl Reader {
         }
         let value = match shape {
             Shape::Struct(id) => self.fields(id.get(), &Message::merged(wires)?)?,
-            Shape::List(inner) => self.list(Shape::parse(inner), wires)?,
-            Shape::Map(inner) => self.map(Shape::parse(inner), wires)?,
+            Shape::List(inner) => self.list(inner.shape(), wires)?,
+            Shape::Map(inner) => self.map(inner.shape(), wires)?,
             Shape::Leaf(name) => self.leaf(name, wires)?,
         };
         self.depth -= 1;

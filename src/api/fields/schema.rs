@@ -1,5 +1,6 @@
 //! The structure of a document. Built-in kinds and custom resources have the same description.
 
+use clustersim_base::KubernetesVersion;
 use serde_json::Value;
 
 /// The values that a field accepts.
@@ -24,9 +25,9 @@ pub enum Schema {
     Named(TypeId),
 }
 
-/// The number of a type in the table.
+/// A release, and the number of a type among those of that release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TypeId(pub(crate) u16);
+pub struct TypeId(pub(crate) KubernetesVersion, pub(crate) u16);
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct List {

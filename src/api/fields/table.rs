@@ -13,16 +13,26 @@
 //! | `required`, `default=JSON`, `enum=A,B` | as in OpenAPI |
 //! | `set`, `keys=A,B` | `x-kubernetes-list-type`; other lists are atomic |
 //! | `patch=merge,retainKeys`, `by=KEY` | the strategy and the key of a strategic merge patch |
+//! | `since=35`, `until=36` | the first and the last minor release that has the type or field |
+//!
+//! A field whose marks have changed appears once for each form. Each release has its own [`Type`]s.
+//! Code that only merges or reads documents uses those of [`ANY_RELEASE`].
 
-use std::sync::{LazyLock, OnceLock};
+use std::sync::OnceLock;
+
+use clustersim_base::KubernetesVersion;
 
 use crate::schema::{Field, GoField, List, ListType, PatchStrategy, Schema, Struct, TypeId};
 
 /// Between the fields of a line. The value of an enumeration may contain one space.
 const SEPARATOR: &str = "  ";
 
+/// Its types have the fields of all releases, each in its latest form.
+const ANY_RELEASE: KubernetesVersion = KubernetesVersion::V1_38;
+
 /// A struct of the API.
 pub struct Type {
+    release: KubernetesVersion,
     /// For example `apps.v1.Deployment`.
     pub(crate) full_name: &'static str,
     marks: Marks,
@@ -49,49 +59,70 @@ pub(crate) struct Column {
 pub(crate) enum Shape {
     /// A scalar, or a Go type with a JSON form of its own.
     Leaf(&'static str),
-    List(&'static str),
-    Map(&'static str),
+    List(Element),
+    Map(Element),
     Struct(TypeId),
 }
+
+/// The shape of the elements of a list or a map, before it is parsed.
+#[derive(Clone, Copy)]
+pub(crate) struct Element(&'static str, KubernetesVersion);
 
 #[derive(Clone, Copy)]
 pub(crate) struct Marks(&'static str);
 
-/// In the order of their names.
-static TYPES: LazyLock<Vec<Type>> = LazyLock::new(|| {
-    let lines = include_str!("table.txt").lines().filter(|line| !line.starts_with('#'));
-    let of_line = |line: &'static str| {
-        let (head, line) = line.split_once(SEPARATOR).unwrap_or((line, ""));
-        let (full_name, marks) = Marks::after(head);
-        Type { full_name, marks, line, parsed: OnceLock::new() }
-    };
-    lines.map(of_line).collect()
-});
+/// The types of a release, in the order of their names.
+pub(crate) fn types(release: KubernetesVersion) -> &'static [Type] {
+    static TYPES: [OnceLock<Vec<Type>>; KubernetesVersion::ALL.len()] = [const { OnceLock::new() }; _];
+    TYPES[release as usize].get_or_init(|| {
+        let mut types = Vec::new();
+        for line in include_str!("table.txt").lines().filter(|line| !line.starts_with('#')) {
+            let (head, line) = line.split_once(SEPARATOR).unwrap_or((line, ""));
+            let (full_name, marks) = Marks::after(head);
+            if marks.include(release) {
+                types.push(Type { release, full_name, marks, line, parsed: OnceLock::new() });
+            }
+        }
+        types
+    })
+}
 
 impl TypeId {
-    fn find(full_name: &str) -> Option<TypeId> {
-        TYPES.binary_search_by(|of| of.full_name.cmp(full_name)).ok().map(|number| TypeId(number as u16))
+    fn find(release: KubernetesVersion, full_name: &str) -> Option<TypeId> {
+        let number = types(release).binary_search_by(|of| of.full_name.cmp(full_name)).ok()?;
+        Some(TypeId(release, number as u16))
     }
 
     pub fn get(self) -> &'static Type {
-        &TYPES[usize::from(self.0)]
+        &types(self.0)[usize::from(self.1)]
     }
 }
 
 impl Type {
-    /// The type with this name in an API version such as `v1` or `storage.k8s.io/v1`. `ObjectMeta`
-    /// and its like are in `meta/v1`.
+    /// The type with this name in an API version such as `v1` or `storage.k8s.io/v1`, with the
+    /// fields of all releases. `ObjectMeta` and its like are in `meta/v1`.
     pub fn find(api_version: &str, name: &str) -> Option<&'static Type> {
+        Type::find_in(ANY_RELEASE, api_version, name)
+    }
+
+    /// Like [`Type::find`], for one release.
+    pub fn find_in(release: KubernetesVersion, api_version: &str, name: &str) -> Option<&'static Type> {
         let (group, version) = api_version.split_once('/').unwrap_or(("core", api_version));
-        let found = TypeId::find(&format!("{}.{version}.{name}", group.split('.').next()?))?.get();
+        let found = TypeId::find(release, &format!("{}.{version}.{name}", group.split('.').next()?))?.get();
         found.api_version().is_none_or(|own| own == api_version).then_some(found)
     }
 
-    /// The type of a whole document. Every API version has `DeleteOptions` and `Status`.
+    /// The type of a whole document, with the fields of all releases.
     pub fn of_kind(api_version: &str, kind: &str) -> Option<&'static Type> {
+        Type::of_kind_in(ANY_RELEASE, api_version, kind)
+    }
+
+    /// The type of a whole document in one release. Every API version has `DeleteOptions` and
+    /// `Status`.
+    pub fn of_kind_in(release: KubernetesVersion, api_version: &str, kind: &str) -> Option<&'static Type> {
         match kind {
-            "DeleteOptions" | "Status" => Type::find("meta/v1", kind),
-            _ => Type::find(api_version, kind).filter(|found| found.api_version().is_some()),
+            "DeleteOptions" | "Status" => Type::find_in(release, "meta/v1", kind),
+            _ => Type::find_in(release, api_version, kind).filter(|found| found.api_version().is_some()),
         }
     }
 
@@ -122,8 +153,13 @@ impl Type {
     /// The struct of the field with this number, or of its elements if it is a list.
     pub fn struct_of_field(&self, number: usize) -> Option<&'static Type> {
         let shape = self.columns()[number].shape;
-        let shape = if let Shape::List(element) = shape { Shape::parse(element) } else { shape };
+        let shape = if let Shape::List(element) = shape { element.shape() } else { shape };
         if let Shape::Struct(id) = shape { Some(id.get()) } else { None }
+    }
+
+    /// Whether this very schema is that of the type.
+    pub(crate) fn has_schema(&self, schema: &Schema) -> bool {
+        self.parsed.get().is_some_and(|parsed| std::ptr::eq(&parsed.schema, schema))
     }
 
     pub(crate) fn columns(&self) -> &[Column] {
@@ -136,7 +172,13 @@ impl Type {
 
     fn parsed(&self) -> &Parsed {
         self.parsed.get_or_init(|| {
-            let columns: Vec<Column> = self.line.split_terminator(SEPARATOR).map(Column::parse).collect();
+            let mut columns: Vec<Column> = Vec::new();
+            for text in self.line.split_terminator(SEPARATOR) {
+                if let Some(column) = Column::parse(text, self.release) {
+                    columns.pop_if(|earlier| earlier.name == column.name);
+                    columns.push(column);
+                }
+            }
             let fields = columns.iter().map(Column::field).collect();
             let schema = Schema::Object(Box::new(Struct { fields, others: None, is_atomic: self.is_atomic() }));
             Parsed { names: columns.iter().map(|column| column.name).collect(), columns, schema }
@@ -145,10 +187,11 @@ impl Type {
 }
 
 impl Column {
-    fn parse(text: &'static str) -> Column {
+    /// `None` if the release lacks the field in this form.
+    fn parse(text: &'static str, release: KubernetesVersion) -> Option<Column> {
         let (field, marks) = Marks::after(text);
         let (name, shape) = field.split_once(':').expect("a field has a shape");
-        Column { name, shape: Shape::parse(shape), marks }
+        marks.include(release).then(|| Column { name, shape: Element(shape, release).shape(), marks })
     }
 
     fn field(&self) -> Field {
@@ -188,20 +231,23 @@ impl Column {
     }
 }
 
-impl Shape {
-    pub fn parse(text: &'static str) -> Shape {
+impl Element {
+    pub fn shape(self) -> Shape {
+        let Element(text, release) = self;
         match text.as_bytes()[0] {
-            b'[' => Shape::List(&text[1..text.len() - 1]),
-            b'{' => Shape::Map(&text[1..text.len() - 1]),
+            b'[' => Shape::List(Element(&text[1..text.len() - 1], release)),
+            b'{' => Shape::Map(Element(&text[1..text.len() - 1], release)),
             _ if text.contains('.') => {
-                Shape::Struct(TypeId::find(text).expect("the table has each type that it names"))
+                Shape::Struct(TypeId::find(release, text).expect("the table has each type that it names"))
             }
             _ => Shape::Leaf(text),
         }
     }
+}
 
+impl Shape {
     fn schema(self) -> Schema {
-        let inner = |text| Shape::parse(text).schema();
+        let inner = |element: Element| element.shape().schema();
         match self {
             Shape::List(items) => Schema::List(Box::new(List { items: inner(items), kind: ListType::Atomic })),
             Shape::Map(values) => Schema::Object(Box::new(Struct { others: Some(inner(values)), ..Struct::default() })),
@@ -228,6 +274,12 @@ impl Marks {
         (start, Marks(marks))
     }
 
+    fn include(self, release: KubernetesVersion) -> bool {
+        let bound = |mark| self.value(mark).map(|minor| minor.parse::<u32>().expect("a release is a number"));
+        let minor = release.minor();
+        release == ANY_RELEASE || (bound("since").unwrap_or(minor)..=bound("until").unwrap_or(minor)).contains(&minor)
+    }
+
     pub fn has(self, name: &str) -> bool {
         self.0.split(';').any(|mark| mark == name)
     }
@@ -243,9 +295,14 @@ impl Schema {
         Type::of_kind(api_version, kind).map(Type::schema)
     }
 
+    /// The schema of a built-in kind in one release.
+    pub fn of_kind_in(release: KubernetesVersion, api_version: &str, kind: &str) -> Option<&'static Schema> {
+        Type::of_kind_in(release, api_version, kind).map(Type::schema)
+    }
+
     /// The schema of `metadata`, as a [`Schema::Named`].
     pub fn object_meta() -> Schema {
-        Schema::Named(TypeId::find("meta.v1.ObjectMeta").expect("the table has ObjectMeta"))
+        Schema::Named(TypeId::find(ANY_RELEASE, "meta.v1.ObjectMeta").expect("the table has ObjectMeta"))
     }
 
     /// The schema itself, or the one that it names. Never a [`Schema::Named`].
@@ -254,9 +311,9 @@ impl Schema {
     }
 }
 
-/// All types of the table.
-pub(crate) fn all() -> &'static [Type] {
-    &TYPES
+/// The types of all releases.
+pub(crate) fn all() -> impl Iterator<Item = &'static Type> {
+    KubernetesVersion::ALL.into_iter().rev().flat_map(|(_, release)| types(release))
 }
 
 #[cfg(test)]
@@ -270,9 +327,20 @@ mod tests {
     #[test]
     fn every_line_can_be_found_and_parsed() {
         for of in all() {
-            assert!(std::ptr::eq(TypeId::find(of.full_name).unwrap().get(), of));
-            assert_eq!(of.fields().len(), of.line.matches(':').count(), "{}", of.full_name);
+            assert!(std::ptr::eq(TypeId::find(of.release, of.full_name).unwrap().get(), of));
+            let names = clustersim_base::SortedSet::from_iter(of.field_names());
+            assert_eq!(of.fields().len(), names.len(), "{}", of.full_name);
         }
+    }
+
+    #[test]
+    fn each_release_has_its_own_fields_and_kinds() {
+        let has = |release, field| Type::find_in(release, "v1", "PodSpec").unwrap().field_names().contains(&field);
+        let releases = KubernetesVersion::ALL.map(|(_, release)| release);
+        assert_eq!(releases.map(|it| has(it, "workloadRef")), [false, true, false, false, true]);
+        assert_eq!(releases.map(|it| has(it, "schedulingGroup")), [false, false, true, true, true]);
+        let serves = |release| Type::of_kind_in(release, "resource.k8s.io/v1", "DeviceTaintRule").is_some();
+        assert_eq!(releases.map(serves), [false, false, false, true, true]);
     }
 
     #[test]

@@ -25,7 +25,7 @@ pub struct Unknown {
 impl Unknown {
     /// The error about a field that Kubernetes' own type lacks.
     pub fn error(self, file: &str) -> InputError {
-        let message = format!("Kubernetes 1.34 has no field \"{}\" here", super::short(&self.name));
+        let message = format!("Kubernetes has no field \"{}\" here", super::short(&self.name));
         InputError::new(file, self.place, self.path.as_str(), message)
             .suggesting(&self.name, self.known.iter().copied())
     }

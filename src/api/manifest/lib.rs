@@ -2,7 +2,7 @@
 //! kubectl does.
 //!
 //! The tree contains the position of each value and key, so that all later errors can refer to a
-//! line and column ([`Node`]). [`upstream`] checks a tree against the types of Kubernetes 1.34, and
+//! line and column ([`Node`]). [`upstream`] checks a tree against the types of Kubernetes, and
 //! [`check`] against a type of Rust. With these, the crate `scenario` turns manifests into objects.
 //!
 //! [`go_template`] reads and fills the templates that kubectl and docker take for their output.

@@ -7,7 +7,7 @@ use super::error::InputError;
 use super::path::Path;
 use super::prune::Pruned;
 use super::tree::Node;
-use super::upstream::{Type, release_of_kind};
+use super::upstream::Type;
 use super::{check, short};
 
 /// Each removed API version, the kinds that it concerns (all if none is named), and the minor
@@ -55,7 +55,7 @@ pub fn refusal(file: &str, manifest: &Node, path: &Path) -> Option<InputError> {
     }
     match Kind::find(version, name) {
         Some(kind) if !matches!(kind, Kind::Data(_)) => None,
-        Some(kind) if !kind.has_version(version) && !may_be_served(version, name) => {
+        Some(kind) if !kind.has_version(version) && !may_be_served(version) => {
             let error = of_version(format!("{kind} does not have the API version \"{}\"", short(version)));
             Some(error.expecting(format!("\"{}\"", kind.api_version())))
         }
@@ -71,9 +71,9 @@ pub fn refusal(file: &str, manifest: &Node, path: &Path) -> Option<InputError> {
     }
 }
 
-/// Whether a cluster may have a further version of a kind: one that is not stable, or a newer one.
-pub fn may_be_served(api_version: &str, kind: &str) -> bool {
-    api_version.contains("alpha") || api_version.contains("beta") || release_of_kind(api_version, kind).is_some()
+/// Whether a cluster may have a further version of a kind: one that is not stable.
+pub fn may_be_served(api_version: &str) -> bool {
+    api_version.contains("alpha") || api_version.contains("beta")
 }
 
 fn removed_in(api_version: &str, kind: &str) -> Option<u8> {

@@ -1,6 +1,6 @@
 //! Checks manifests against the types of the Kubernetes API, which the crate `fields` lists.
 
-pub use clustersim_fields::newer::release_of_kind;
+use clustersim_base::KubernetesVersion;
 use clustersim_fields::{self as fields, Schema};
 use serde::Deserialize;
 use serde::de::{Error, Unexpected};
@@ -9,27 +9,14 @@ use super::check::{NodeDeserializer, ReadError};
 use super::scalar;
 use super::tree::{Entry, Node, Value};
 
-/// A struct of the API.
+/// A struct of the API, with the fields of all releases.
 #[derive(Clone, Copy)]
 pub struct Type(&'static fields::Type);
 
-/// A field of a manifest that a release after 1.34 has added.
-pub struct NewerField {
-    /// The name of its struct.
-    pub of: &'static str,
-    pub entry: Entry,
-    /// The first minor release that has it.
-    pub release: u32,
-}
-
-/// The fields that [`Type::as_applied`] drops from a manifest, apart from those of a status.
-pub fn newer_fields(manifest: &Node) -> Vec<NewerField> {
-    let text = |field| manifest.get(field).and_then(Node::as_str).unwrap_or_default();
-    let mut found = Vec::new();
-    if let Some(upstream) = Type::find(text("apiVersion"), text("kind")) {
-        upstream.take_newer_fields(&mut manifest.clone(), &mut found);
-    }
-    found
+/// The first release that serves a kind in this version with its default settings.
+pub fn first_release_with(api_version: &str, kind: &str) -> Option<KubernetesVersion> {
+    let mut releases = KubernetesVersion::ALL.into_iter().map(|(_, release)| release);
+    releases.find(|release| fields::Type::of_kind_in(*release, api_version, kind).is_some())
 }
 
 impl Type {
@@ -60,10 +47,9 @@ impl Type {
 
     /// The value as the API server reads it after `kubectl apply`. Fields that are null are absent,
     /// except for the object's own annotations, which are empty. A null in a list is Go's zero
-    /// value. The fields of later releases are dropped, as if their feature gates were off.
+    /// value.
     pub fn as_applied(self, node: &Node) -> Node {
         let mut applied = read(self.0.schema(), node);
-        self.take_newer_fields(&mut applied, &mut Vec::new());
         if let Some(Node { value: Value::Map(annotations), .. }) = node.at("metadata.annotations") {
             for Entry { key, node, .. } in annotations.iter().filter(|entry| entry.node.value == Value::Null) {
                 let path = ["metadata", "annotations", key].map(|key| super::Step::Key(key.to_owned()));
@@ -72,31 +58,6 @@ impl Type {
             }
         }
         applied
-    }
-
-    /// Whether a release after 1.34 is known to add this field.
-    pub fn has_newer_field(self, name: &str) -> bool {
-        fields::newer::release_of_field(self.0, name).is_some()
-    }
-
-    fn take_newer_fields(self, node: &mut Node, taken: &mut Vec<NewerField>) {
-        match &mut node.value {
-            Value::List(items) => items.iter_mut().for_each(|item| self.take_newer_fields(item, taken)),
-            Value::Map(entries) => entries.retain_mut(|entry| {
-                if let Some(number) = self.0.field_names().iter().position(|field| *field == entry.key) {
-                    if let Some(inner) = self.0.struct_of_field(number) {
-                        Type(inner).take_newer_fields(&mut entry.node, taken);
-                    }
-                    return true;
-                }
-                let Some(release) = fields::newer::release_of_field(self.0, &entry.key) else { return true };
-                if entry.node.value != Value::Null && !self.name().ends_with("Status") {
-                    taken.push(NewerField { of: self.name(), entry: entry.clone(), release });
-                }
-                false
-            }),
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-        }
     }
 
     /// Returns the first wrong value, and notes the unknown fields up to there.

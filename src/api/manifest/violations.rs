@@ -1,5 +1,6 @@
 //! Gives the violations of an intake their places in a file, and decides whether they are errors.
 
+use clustersim_base::KubernetesVersion;
 use clustersim_fields::custom::of_key;
 use clustersim_objects::intake::Intake;
 use clustersim_objects::print::look::Look;
@@ -13,6 +14,9 @@ use super::path::{Path, Step};
 use super::short;
 use super::tree::{Node, Value};
 use super::upstream::without_nulls;
+
+/// What a manifest needs that has a field or a kind of another release.
+pub const OTHER_RELEASE: &str = "a cluster of a release that has it, which cluster.kubernetesVersion names";
 
 /// A manifest or a patch, at `path` of its file.
 #[derive(Clone, Copy)]
@@ -51,11 +55,29 @@ impl Written<'_> {
         Some(error.expecting(format!("one of {}", known.join(", "))).suggesting(&key, known))
     }
 
+    /// The error about a field that other releases have, but this one lacks.
+    pub fn field_of_other_release(&self, release: KubernetesVersion, field: &str) -> InputError {
+        let name = field.rsplit('.').next().unwrap_or_default();
+        let place = match steps_to(self.node, field).split_last() {
+            Some((Step::Key(key), outer)) => self.node.follow(outer).and_then(|it| it.entry(key)?.key_place),
+            Some((Step::Index(_) | Step::Name(_), _)) | None => self.node.place,
+        };
+        let message = format!("Kubernetes {release} has no field \"{}\" here", short(name));
+        InputError::new(self.file, place, self.path.join(field).as_str(), message).expecting(OTHER_RELEASE)
+    }
+
     /// Checks the result of this patch, which makes `new` of `old`. Only a custom object that a
     /// component would misread causes errors. Returns the other violations as warnings.
-    pub fn check_patch(&self, kinds: &UsedKinds, old: &Object, new: &Object, errors: &mut Errors) -> Vec<Warning> {
+    pub fn check_patch(
+        &self,
+        kinds: &UsedKinds,
+        release: KubernetesVersion,
+        old: &Object,
+        new: &Object,
+        errors: &mut Errors,
+    ) -> Vec<Warning> {
         let version = kinds.version(new.kind(), new.to_json().text("apiVersion"));
-        let intake = Intake::new(new.kind(), version);
+        let intake = Intake::new(new.kind(), version, release);
         let reading = intake.update(old, new);
         let mut found: Vec<InputError> = reading.violations.iter().map(|violation| self.error(violation)).collect();
         if let Some(version) = version.filter(|_| !(new.kind().strategy().versions)().is_empty()) {

@@ -7,7 +7,7 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use clustersim_base::{Name, Time};
+use clustersim_base::{KubernetesVersion, Name, Time};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -114,7 +114,7 @@ pub trait Resource: Clone + PartialEq + Eq + Hash + Debug + Default + Serialize 
     fn validate(&self, _found: &mut Vec<Violation>) {}
 
     /// Adds the forbidden changes of an update.
-    fn validate_update(&self, _old: &Self, _found: &mut Vec<Violation>) {}
+    fn validate_update(&self, _old: &Self, _release: KubernetesVersion, _found: &mut Vec<Violation>) {}
 
     /// Applies an update of `/status`. Returns false if the kind has no status.
     fn update_status(&mut self, sent: &Self) -> bool {

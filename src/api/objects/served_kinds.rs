@@ -3,7 +3,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use clustersim_base::SortedSet;
+use clustersim_base::{KubernetesVersion, SortedSet};
 
 use super::key::Key;
 use super::kinds::{Kind, Object};
@@ -35,8 +35,10 @@ pub enum Edition {
     /// That of version 0.4.0.
     Second,
     /// It refuses more writes, and its controllers have accounts of their own.
-    #[default]
     Third,
+    /// Its API follows the release of the cluster. The earlier ones have the API of 1.34.
+    #[default]
+    Fourth,
 }
 
 impl Default for ServedKinds {
@@ -75,9 +77,14 @@ impl ServedKinds {
         ServedKinds { kinds: served.into_iter().collect(), edition: None }
     }
 
-    /// The kinds of a cluster with outside clients: all built-in ones and those of the manifests.
-    pub fn open<'a>(manifests: impl IntoIterator<Item = &'a Object>, edition: Edition) -> ServedKinds {
-        let all = Kind::built_in().chain(manifests.into_iter().map(Object::kind));
+    /// The kinds of a cluster with outside clients: those of its release and of the manifests.
+    pub fn open<'a>(
+        manifests: impl IntoIterator<Item = &'a Object>,
+        edition: Edition,
+        release: KubernetesVersion,
+    ) -> ServedKinds {
+        let all =
+            Kind::built_in().filter(|kind| kind.is_served_in(release)).chain(manifests.into_iter().map(Object::kind));
         ServedKinds { edition: Some(edition), ..ServedKinds::with(all) }
     }
 

@@ -9,11 +9,11 @@
 //! Two refusals have another status than on a real server. A repeated `nodePort` gets 422 instead
 //! of 500, and the eviction of an unready pod with a wrong UID gets 409 instead of 429.
 
-use std::net::IpAddr;
-
+use clustersim_base::KubernetesVersion;
 pub use clustersim_fields::{Flaw, Violation, Violations};
 use serde_json::json;
 
+use super::intake::lenient_address;
 use super::kinds::{Kind, Object};
 use super::meta::{Labels, Meta};
 use super::resource::Workload;
@@ -38,7 +38,7 @@ pub fn validate_but_pod_spec(object: &Object) -> Vec<Violation> {
 }
 
 /// All violations of an update from `old` to `new`: those of `new` itself, and forbidden changes.
-pub fn validate_update(old: &Object, new: &Object) -> Vec<Violation> {
+pub fn validate_update(old: &Object, new: &Object, release: KubernetesVersion) -> Vec<Violation> {
     // An unchanged spec was validated when it was stored.
     let mut found = if old.pod_spec() == new.pod_spec() { validate_but_pod_spec(new) } else { validate(new) };
     if old.meta().is_deleting() {
@@ -51,7 +51,7 @@ pub fn validate_update(old: &Object, new: &Object) -> Vec<Violation> {
         }
     }
     immutable_selector(old, new, &mut found);
-    new.validate_update(old, &mut found);
+    new.validate_update(old, release, &mut found);
     found
 }
 
@@ -190,28 +190,11 @@ pub fn data_key(key: &str) -> Option<String> {
     }
 }
 
-pub fn ip_address(text: &str) -> Option<String> {
-    text.parse::<IpAddr>().is_err().then(|| "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned())
-}
-
-/// An address that other machines can reach (`ValidateEndpointIP`).
-pub fn endpoint_address(text: &str) -> Option<String> {
-    let is_local = text.parse().is_ok_and(|ip: IpAddr| ip.is_loopback() || ip.is_unspecified());
-    ip_address(text).or_else(|| is_local.then(|| "may not be unspecified or in the loopback range".to_owned()))
-}
-
-pub fn cidr(text: &str) -> Option<String> {
-    network(text).is_none().then(|| "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)".to_owned())
-}
-
-/// The address of a network as IPv6, and the number of bits that are left for its hosts.
-pub(crate) fn network(cidr: &str) -> Option<(u128, u32)> {
-    let (address, length) = cidr.split_once('/')?;
-    let (address, bits) = match address.parse().ok()? {
-        IpAddr::V4(address) => (address.to_ipv6_mapped(), u32::BITS),
-        IpAddr::V6(address) => (address, u128::BITS),
-    };
-    Some((address.to_bits(), bits.checked_sub(length.parse().ok()?)?))
+/// An address that is not that of the machine itself (`ValidateEndpointIP`).
+pub fn not_local(text: &str) -> Option<String> {
+    let address = lenient_address(text)?.to_canonical();
+    (address.is_loopback() || address.is_unspecified())
+        .then(|| "may not be unspecified or in the loopback range".to_owned())
 }
 
 /// The key of a label: `prefix/name`. The prefix is optional and must be a subdomain.

@@ -55,6 +55,16 @@ impl KubernetesVersion {
         34 + self as u32
     }
 
+    /// The release before this one. The oldest has none, and stands for it.
+    pub fn previous(self) -> KubernetesVersion {
+        KubernetesVersion::nearest(self.minor() - 1)
+    }
+
+    /// The rules that came with this release.
+    pub fn new_rules(self) -> impl Iterator<Item = ReleaseRule> {
+        ReleaseRule::ALL.iter().copied().filter(move |rule| rule.since() == self)
+    }
+
     pub fn has(self, rule: ReleaseRule) -> bool {
         self >= rule.since()
     }

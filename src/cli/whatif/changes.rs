@@ -1,10 +1,12 @@
 //! The flags that state the changes of a question.
 
 use clap::{ArgMatches, Args, ValueEnum};
+use clustersim_base::KubernetesVersion;
 use clustersim_base::Order;
 use clustersim_scenario::loss::Loss;
 use clustersim_whatif::change::Change;
 use clustersim_whatif::change::spot::Share;
+use clustersim_whatif::change::upgrade;
 
 use super::{headings, savings};
 
@@ -46,8 +48,13 @@ pub struct Changes {
     #[arg(long, value_name = "OBJECT", help_heading = headings::WORKLOADS)]
     restart: Vec<String>,
     /// Upgrade a node pool: for each node, a new one joins, and the old one is drained and removed.
-    #[arg(long, value_name = "SELECTOR", help_heading = headings::NODES)]
+    #[arg(long, value_name = "SELECTOR", group = "replacement", help_heading = headings::NODES)]
     pub replace_nodes: Vec<String>,
+    /// Rehearse the upgrade to the next release of Kubernetes, such as 1.37: the control plane
+    /// restarts one machine at a time, and then all nodes are replaced.
+    #[arg(long, value_name = "RELEASE", value_parser = upgrade::parse, help_heading = headings::NODES)]
+    #[arg(group = "replacement")]
+    pub upgrade: Option<KubernetesVersion>,
     /// Add nodes like the selected ones, spread over their zones. Default: like those of the
     /// largest pool without taints.
     #[arg(long, value_name = "[SELECTOR=]N", value_parser = Change::add_nodes, help_heading = headings::NODES)]
@@ -108,6 +115,7 @@ impl Changes {
             ("restart", each(&self.restart, Change::Restart)),
             ("drain", each(&self.drain, Change::Drain)),
             ("replace_nodes", each(&self.replace_nodes, Change::ReplaceNodes)),
+            ("upgrade", Vec::from_iter(self.upgrade.map(Change::Upgrade))),
             ("add_nodes", self.add_nodes.clone()),
             ("cordon", each(&self.cordon, Change::Cordon)),
             ("uncordon", each(&self.uncordon, Change::Uncordon)),

@@ -1,14 +1,17 @@
 //! Reads or renders the manifests of a question, and adds what custom kinds stand for.
 
+use clustersim_base::KubernetesVersion;
 use clustersim_base::SortedMap;
 use clustersim_base::words::some_of;
 use clustersim_gitops::{Failure, Rendered, Request};
 use clustersim_scenario::InputError;
 use clustersim_scenario::custom_kinds::CustomKinds;
+use clustersim_scenario::plain::release_in;
 use clustersim_whatif::change::input::Input;
 use clustersim_whatif::change::{Change, inputs};
 
 use super::Whatif;
+use crate::input::cluster::Wanted;
 use crate::input::kinds::InputKind;
 
 #[derive(Clone)]
@@ -22,6 +25,29 @@ pub struct Manifests {
 }
 
 impl Whatif {
+    /// The release for which charts are rendered: that of `--set`, or else that of the cluster.
+    fn kubernetes_release(&self, kinds: &CustomKinds) -> Result<KubernetesVersion, Failure> {
+        let named = self.places().0.or(self.context.as_ref());
+        let given = release_in(&self.set);
+        let Some(named) = named.filter(|named| given.is_none() && *named != "-") else {
+            return Ok(given.unwrap_or_default());
+        };
+        let wanted = Wanted {
+            named,
+            complete: self.complete,
+            kinds,
+            verbose: false,
+            recursive: self.recursive,
+            namespace: self.namespace.as_deref(),
+            nodes: None,
+            node_size: None,
+            demands: None,
+        };
+        let cluster = if self.context.is_some() { wanted.read_live()? } else { wanted.read()? };
+        // The question reports the errors of its cluster.
+        Ok(clustersim_scenario::load(&cluster.source, &[]).map(|loaded| loaded.plan.release()).unwrap_or_default())
+    }
+
     /// Only `--since` can give more than one cluster.
     pub(super) fn read_manifests(&self, changes: &[Change], kinds: &CustomKinds) -> Result<Vec<Manifests>, Failure> {
         let paths = self.changes.apply.iter().chain(&self.base).chain(&self.cluster);
@@ -44,6 +70,7 @@ impl Whatif {
             path,
             namespace: self.namespace.as_deref(),
             kinds,
+            release: self.kubernetes_release(kinds)?,
             needs_all: asks_more && !has_cluster,
             has_results: |folder| InputKind::of_results(&folder.to_string_lossy()).is_some(),
         };

@@ -11,7 +11,7 @@ use super::{Whatif, command, fitting, no_answer};
 use crate::{Outcome, interrupt, print_out, run_progress};
 
 /// The flags that `--savings` excludes. Their harm would be in no row.
-pub const OTHER_CHANGES: [&str; 17] = [
+pub const OTHER_CHANGES: [&str; 18] = [
     "each",
     "since",
     "apply",
@@ -22,6 +22,7 @@ pub const OTHER_CHANGES: [&str; 17] = [
     "restart",
     "drain",
     "replace_nodes",
+    "upgrade",
     "add_nodes",
     "cordon",
     "uncordon",

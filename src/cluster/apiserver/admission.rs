@@ -7,7 +7,7 @@
 //! All pods of a template share one spec, both before and after admission. For that, [`Specs`]
 //! keeps the admitted specs, keyed by the content of the given spec.
 
-use clustersim_base::{Map, Name, stable_hash};
+use clustersim_base::{KubernetesVersion, Map, Name, stable_hash};
 use clustersim_objects::node::taints;
 use clustersim_objects::scheduling::{PreemptionPolicy, TolerationOperator};
 use clustersim_objects::validation::{Flaw, Violation};
@@ -49,6 +49,7 @@ pub fn give_class<'a>(claim: &mut PersistentVolumeClaim, classes: impl Iterator<
 /// Admits pod specs. Keeps the results, so that equal specs are checked and stored only once.
 #[derive(Clone, Default)]
 pub struct Specs {
+    pub release: KubernetesVersion,
     /// The key is the hash of the given spec and of everything else that the result depends on.
     memo: Map<u64, (Shared<PodSpec>, Admitted)>,
 }
@@ -62,6 +63,10 @@ pub struct Priority {
 }
 
 impl Specs {
+    pub fn new(release: KubernetesVersion) -> Specs {
+        Specs { release, memo: Map::default() }
+    }
+
     /// Admits the pod spec of a new object, if it has one. Returns the violations of the spec.
     pub fn admit(&mut self, config: &Config, object: &mut Object, priority: Option<&Priority>) -> Vec<Violation> {
         if let Object::Pod(pod) = object {
@@ -85,6 +90,7 @@ impl Specs {
     pub fn admit_pod(&mut self, config: &Config, spec: &Shared<PodSpec>, priority: &Priority) -> Admitted {
         self.remember(stable_hash(&(spec, priority, true)), spec, |admitted| {
             admitted.set_defaults(true);
+            admitted.default_pod_level_resources(config.release);
             admitted.priority_class_name = priority.class.clone();
             admitted.priority = Some(priority.value);
             admitted.preemption_policy.get_or_insert(priority.preemption);

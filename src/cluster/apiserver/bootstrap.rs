@@ -21,7 +21,7 @@ impl ApiServer {
         if missing.is_empty() && self.config.kinds.is_open() {
             missing.extend(for_clients().filter(is_missing));
             if self.config.kinds.is_open_since(Edition::Second) {
-                missing.extend(rbac::defaults().iter().filter(|role| is_missing(role)).cloned());
+                missing.extend(rbac::defaults(self.config.release).filter(|role| is_missing(role)).cloned());
                 missing.extend(Some(service_range(now)).filter(is_missing));
             }
         }

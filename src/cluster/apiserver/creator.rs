@@ -38,9 +38,9 @@ impl Creator {
     /// `names` provides the random suffixes of generated names.
     pub fn new(config: Config, now: Time, names: Stream) -> Creator {
         Creator {
+            specs: Specs::new(config.release),
             config,
             now,
-            specs: Specs::default(),
             classes: Map::default(),
             global_default: None,
             storage_classes: Vec::new(),

@@ -62,6 +62,7 @@ mod sleep;
 #[cfg(test)]
 mod tests;
 mod token_volume;
+mod topology_labels;
 mod transaction;
 mod watch_cache;
 mod watchers;
@@ -73,8 +74,8 @@ use std::sync::Arc;
 
 pub use admission::{missing_priority_class, why_forbidden};
 pub use catalog::{Catalog, Resource};
-use clustersim_base::Duration;
 use clustersim_base::planted::Planted;
+use clustersim_base::{Duration, KubernetesVersion};
 use clustersim_objects::ServedKinds;
 pub use creator::Creator;
 pub use limit_ranger::is_beyond_limit_range;
@@ -83,6 +84,7 @@ pub use premises::{Amendment, Lookup, Premises, service_account_of};
 pub use refusal::{CallFailure, Refusal};
 pub use runtime_class::{runtime_class_kind, runtime_class_of};
 pub use server::{ApiServer, uid};
+pub use topology_labels::TopologyLabels;
 pub use write::{key_of, version_after};
 
 /// The settings of an API server. The defaults are those of kube-apiserver.
@@ -102,6 +104,8 @@ pub struct Config {
     pub min_request_timeout: Duration,
     /// Time between two bookmarks of a watch. Default: 1 min.
     pub bookmark_period: Duration,
+    /// The release whose types, defaults, validation and admission the server has.
+    pub release: KubernetesVersion,
     /// The kinds that the server serves. kube-apiserver has no such setting.
     pub kinds: ServedKinds,
     /// What admission knows besides the stored objects.
@@ -119,6 +123,7 @@ impl Default for Config {
             default_unreachable_toleration_seconds: 300,
             min_request_timeout: Duration::from_secs(1800),
             bookmark_period: Duration::from_secs(60),
+            release: KubernetesVersion::default(),
             kinds: ServedKinds::default(),
             admission: Arc::default(),
             planted: Planted::default(),

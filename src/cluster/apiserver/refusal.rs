@@ -27,6 +27,8 @@ pub enum Refusal {
         policy: Name,
         binding: Option<Name>,
         message: String,
+        /// A mutating policy denies a write for which its expressions fail.
+        is_mutating: bool,
     },
     /// The write took longer than any write may. Its outcome is unknown.
     Timeout,
@@ -72,6 +74,10 @@ const FAILED: &str = "Internal error occurred: failed calling webhook \"";
 const TIMEOUT: &str = "Timeout: request did not complete within requested timeout - context deadline exceeded";
 const MISMATCH: &str = "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead";
 const WITH_BINDING: &str = "' with binding '";
+
+fn policy_prefix(is_mutating: bool) -> &'static str {
+    if is_mutating { "policy '" } else { "ValidatingAdmissionPolicy '" }
+}
 const SERVER_ERROR: &str = "an error on the server has prevented the request from succeeding";
 const NO_ANSWER: &str = "context deadline exceeded";
 const BAD_CERTIFICATE: &str = "tls: failed to verify certificate: x509: certificate signed by unknown authority";
@@ -98,9 +104,9 @@ impl fmt::Display for Refusal {
             Refusal::WebhookDenied { webhook, message } => {
                 write!(f, "admission webhook \"{webhook}\" denied the request: {message}")
             }
-            Refusal::PolicyDenied { policy, binding, message } => {
+            Refusal::PolicyDenied { policy, binding, message, is_mutating } => {
                 let binding = binding.as_ref().map(|name| format!("{WITH_BINDING}{name}")).unwrap_or_default();
-                write!(f, "ValidatingAdmissionPolicy '{policy}{binding}' denied request: {message}")
+                write!(f, "{}{policy}{binding}' denied request: {message}", policy_prefix(*is_mutating))
             }
             Refusal::Timeout => f.write_str(TIMEOUT),
             Refusal::PodSecurity { policy, violations } => write!(f, "violates PodSecurity \"{policy}\": {violations}"),
@@ -131,10 +137,13 @@ impl Refusal {
         if let Some([webhook, message]) = fields(message, ["admission webhook \"", "\" denied the request: "]) {
             return Some(Refusal::WebhookDenied { webhook: webhook.into(), message: message.into() });
         }
-        if let Some([names, message]) = fields(message, ["ValidatingAdmissionPolicy '", "' denied request: "]) {
+        for is_mutating in [false, true] {
+            let Some([names, why]) = fields(message, [policy_prefix(is_mutating), "' denied request: "]) else {
+                continue;
+            };
             let (policy, binding) =
                 names.split_once(WITH_BINDING).map_or((names, None), |(one, two)| (one, Some(two.into())));
-            return Some(Refusal::PolicyDenied { policy: policy.into(), binding, message: message.into() });
+            return Some(Refusal::PolicyDenied { policy: policy.into(), binding, message: why.into(), is_mutating });
         }
         if let Some([webhook, url, why]) = fields(message, [FAILED, "\": failed to call webhook: Post \"", "\": "]) {
             let failure = CallFailure::parse(why)?;
@@ -287,8 +296,13 @@ mod tests {
         assert_eq!(failed[0].service(), Some(Key::new(Kind::Service, "tools", "guard")));
         let others = [
             Refusal::WebhookDenied { webhook: "a.b.c".into(), message: "violates PodSecurity \"x\": y".into() },
-            Refusal::PolicyDenied { policy: "a".into(), binding: Some("b".into()), message: "it's wrong".into() },
-            Refusal::PolicyDenied { policy: "a".into(), binding: None, message: "wrong".into() },
+            Refusal::PolicyDenied {
+                policy: "a".into(),
+                binding: Some("b".into()),
+                message: "it's wrong".into(),
+                is_mutating: true,
+            },
+            Refusal::PolicyDenied { policy: "a".into(), binding: None, message: "wrong".into(), is_mutating: false },
             Refusal::Timeout,
             Refusal::PodSecurity { policy: "baseline:v1.30".into(), violations: "hostPort (container \"a\")".into() },
             Refusal::NoServiceAccount { namespace: "shop".into(), name: "web".into() },

@@ -16,6 +16,7 @@ use clustersim_protocol::wire::{
     ServerMessage, Work, WorkId,
 };
 
+use super::TopologyLabels;
 use super::admission::{INITIAL_NAMESPACES, Specs};
 use super::compaction::Compaction;
 use super::custom::{Definitions, not_served};
@@ -89,6 +90,7 @@ pub struct ApiServer {
     pub(super) violations: KnownViolations,
     pub(super) next_number: u64,
     pub(super) specs: Specs,
+    pub(super) topology_labels: TopologyLabels,
     pub(super) conditions: RecentConditions,
     uids: u64,
     pub(super) compaction: Compaction,
@@ -185,6 +187,7 @@ impl ApiServer {
         for kind in config.kinds.iter() {
             kinds.get_mut(*kind).is_served = true;
         }
+        let release = config.release;
         ApiServer {
             config,
             me,
@@ -192,7 +195,7 @@ impl ApiServer {
             stream,
             etcd: EtcdClient::new(members, etcd_stream),
             kinds,
-            catalog: Catalog::default(),
+            catalog: Catalog::built_in(release),
             definitions: Definitions::default(),
             ready: false,
             clients: Set::default(),
@@ -211,7 +214,8 @@ impl ApiServer {
             outside: OutsideWebhooks::default(),
             violations: KnownViolations::default(),
             next_number: 0,
-            specs: Specs::default(),
+            specs: Specs::new(release),
+            topology_labels: TopologyLabels::default(),
             conditions: RecentConditions::default(),
             uids: 0,
             compaction: Compaction::default(),

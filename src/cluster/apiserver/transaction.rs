@@ -67,6 +67,8 @@ pub(super) struct Write {
     stage: Stage,
     /// Whether the webhooks have been asked.
     is_reviewed: bool,
+    /// Whether the mutating policies have seen a new object.
+    pub is_mutated: bool,
     /// What the webhooks on this machine have made of it.
     pub reviewed: Reviewed,
     /// The standard that the namespace of a new pod enforces.
@@ -160,6 +162,7 @@ impl ApiServer {
                 chooses_ip: false,
                 stage: Stage::Look,
                 is_reviewed: false,
+                is_mutated: false,
                 reviewed: Reviewed::Nothing,
                 standard: None,
                 read: Vec::new(),
@@ -275,6 +278,9 @@ impl ApiServer {
     }
 
     pub(super) fn create(&mut self, now: Time, number: u64, out: &mut Outbox) {
+        if let Err(error) = self.mutate_creation(now, number, out) {
+            return self.refuse(number, error, out);
+        }
         if !self.outside.is_empty() && self.review_outside(now, number, outside::Stage::Mutation, out) {
             return;
         }
@@ -340,6 +346,9 @@ impl ApiServer {
             let classes =
                 self.cache(Kind::StorageClass).objects().filter_map(|stored| stored.object.as_storage_class());
             admission::give_class(claim, classes);
+        }
+        if object.as_pod().is_some_and(|pod| pod.node.is_some()) {
+            self.give_topology_labels(Arc::make_mut(&mut object));
         }
         let ranges = self.limit_ranges(&object);
         if !ranges.is_empty() {
@@ -482,6 +491,7 @@ impl ApiServer {
             }
             _ => write.outcome(&mut self.specs, now, &current),
         };
+        let outcome = self.mutate_update(now, number, &current, outcome, out);
         let outcome = outcome.and_then(|outcome| self.check_growth(number, &current, outcome));
         let outcome = outcome.and_then(|outcome| self.check_change(number, &current, outcome));
         let outcome = outcome.and_then(|outcome| self.authorize_change(now, number, &current.object, outcome));

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, KubernetesVersion, Name, Time};
 use clustersim_objects::meta::MANAGED_FIELDS;
 use clustersim_objects::validation::{self, Violation};
 use clustersim_objects::{Condition, Conditions, Key, Kind, Meta, Object, Pod, Stored, Uid};
@@ -65,7 +65,7 @@ pub fn create(
     meta.creation_timestamp = Some(now.truncate_to_second());
     meta.deletion_timestamp = None;
     meta.deletion_grace_period_seconds = None;
-    meta.generation = u64::from(kind.has_generation());
+    meta.generation = u64::from(kind.has_generation_in(config.release));
     if !kind.namespaced() {
         meta.namespace = Name::default();
     }
@@ -110,8 +110,8 @@ pub fn mutate(specs: &mut Specs, now: Time, verb: &Verb, current: &Stored) -> Re
 }
 
 /// The version that an update or a patch would store, without admission. `None` if it stores none.
-pub fn version_after(now: Time, verb: &Verb, current: &Stored) -> Option<Arc<Object>> {
-    match mutate(&mut Specs::default(), now, verb, current).ok()? {
+pub fn version_after(release: KubernetesVersion, now: Time, verb: &Verb, current: &Stored) -> Option<Arc<Object>> {
+    match mutate(&mut Specs::new(release), now, verb, current).ok()? {
         Outcome::Put(new) => Some(new),
         Outcome::Delete(_) | Outcome::Unchanged => None,
     }
@@ -142,7 +142,7 @@ fn update(specs: &mut Specs, current: &Stored, mut object: Arc<Object>) -> Resul
     new.prepare_update(old);
     specs.admit_changed_template(new, old);
     new.set_defaults();
-    if new.raises_generation(old) {
+    if new.raises_generation(old) && key.kind().has_generation_in(specs.release) {
         new.meta_mut().generation += 1;
     } else if changes_custom_content(old, new) {
         new.meta_mut().generation = old.meta().generation.max(1) + 1;
@@ -150,7 +150,7 @@ fn update(specs: &mut Specs, current: &Stored, mut object: Arc<Object>) -> Resul
     if *new == *old {
         return Ok(Outcome::Unchanged);
     }
-    valid(key.kind(), key.name(), &validation::validate_update(old, new))?;
+    valid(key.kind(), key.name(), &validation::validate_update(old, new, specs.release))?;
     Ok(removed_or_put(old, object))
 }
 
@@ -171,7 +171,11 @@ fn update_status(current: &Stored, object: &Object) -> Result<Outcome, ApiError>
 }
 
 /// A REST client's write of `/status`. `new` differs from the stored object in status and metadata.
-pub(super) fn replace_status(current: &Stored, mut new: Object) -> Result<Outcome, ApiError> {
+pub(super) fn replace_status(
+    release: KubernetesVersion,
+    current: &Stored,
+    mut new: Object,
+) -> Result<Outcome, ApiError> {
     let old = &*current.object;
     keep_meta(new.meta_mut(), old.meta());
     let mut merged = old.clone();
@@ -182,7 +186,7 @@ pub(super) fn replace_status(current: &Stored, mut new: Object) -> Result<Outcom
     if new == *old {
         return Ok(Outcome::Unchanged);
     }
-    valid(current.key.kind(), current.key.name(), &validation::validate_update(old, &new))?;
+    valid(current.key.kind(), current.key.name(), &validation::validate_update(old, &new, release))?;
     Ok(removed_or_put(old, Arc::new(new)))
 }
 
@@ -267,7 +271,7 @@ fn apply_patch(
         Part::Status | Part::Approval => update_status(current, &object),
         Part::Resize | Part::EphemeralContainers => {
             let mut violations = Vec::new();
-            pod_parts::check(part, &object, old, &mut violations);
+            pod_parts::check(specs.release, part, &object, old, &mut violations);
             valid(key.kind(), key.name(), &violations)?;
             amend_pod(current, &object)
         }

@@ -163,7 +163,7 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
     let shared = Arc::new(config.clone());
     let mut all = vec![
         Adapter::boxed(deployment::DeploymentController::new(config.workers)),
-        Adapter::boxed(replicaset::ReplicaSetController::new(config.workers)),
+        Adapter::boxed(replicaset::ReplicaSetController::new(config.workers, config.version)),
         Adapter::boxed(statefulset::StatefulSetController::new(config.workers, config.version)),
         Adapter::boxed(daemonset::DaemonSetController::new(config.kinds.is_open())),
         Adapter::boxed(endpoint_slice::EndpointSliceController::new(config.workers)),
@@ -175,7 +175,7 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
         Adapter::boxed(garbage_collector::GarbageCollector::new(config.gc_workers, config.kinds.clone())),
     ];
     all.extend(volumes::registry(config));
-    all.push(Adapter::boxed(job::JobController::new(config.workers)));
+    all.push(Adapter::boxed(job::JobController::new(config.workers, config.version)));
     all.push(Adapter::boxed(cron_job::CronJobController::new(config.workers)));
     all.push(Adapter::boxed(ttl_after_finished::TtlAfterFinishedController::new(config.workers)));
     all.push(Adapter::boxed(replicaset::ReplicaSetController::for_replication_controllers(config.workers)));
@@ -565,7 +565,10 @@ mod accounts {
 
     #[test]
     fn each_controller_has_an_account() {
-        let config = Config { kinds: ServedKinds::open(std::iter::empty(), Edition::default()), ..Config::default() };
+        let config = Config {
+            kinds: ServedKinds::open(std::iter::empty(), Edition::default(), Default::default()),
+            ..Config::default()
+        };
         for controller in registry(&config, Seed(0)) {
             assert!(ControllerAccount::of_client(controller.client()).is_some(), "{}", controller.client());
         }

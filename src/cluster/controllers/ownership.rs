@@ -117,11 +117,18 @@ pub struct Claim<'a> {
     pub release: Vec<&'a Stored>,
     /// The number of controlled pods that don't count.
     pub ignored: usize,
+    /// The number of those that are terminating and have the labels of the selector.
+    pub terminating: usize,
+}
+
+/// Whether a pod is being deleted and has not ended yet.
+pub fn is_terminating(pod: &Pod) -> bool {
+    pod.meta.is_deleting() && !pod.status.phase.is_terminal()
 }
 
 /// Finds the pods of a workload. Pods that `counts` rejects are ignored.
 pub fn claim<'a>(owner: &Object, cache: &'a Cache, orphans: &Orphans, counts: impl Fn(&Pod) -> bool) -> Claim<'a> {
-    let mut claim = Claim { pods: Vec::new(), adopt: Vec::new(), release: Vec::new(), ignored: 0 };
+    let mut claim = Claim { pods: Vec::new(), adopt: Vec::new(), release: Vec::new(), ignored: 0, terminating: 0 };
     let meta = owner.meta();
     let Some(selector) = owner.workload().and_then(|workload| workload.selector) else { return claim };
     // The pods of a template share their labels.
@@ -130,6 +137,7 @@ pub fn claim<'a>(owner: &Object, cache: &'a Cache, orphans: &Orphans, counts: im
         let pod = stored.object.as_pod().expect("the list contains only this kind");
         if !counts(pod) {
             claim.ignored += 1;
+            claim.terminating += usize::from(is_terminating(pod) && selector.matches(&pod.meta.labels));
             continue;
         }
         if matching == Some(&pod.meta.labels) || selector.matches(&pod.meta.labels) {

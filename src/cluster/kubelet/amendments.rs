@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use clustersim_base::ReleaseRule;
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::print::look::{Look, plain};
 use clustersim_objects::{
@@ -184,8 +185,12 @@ impl PodWorker {
         shared.admitted.release(old);
         let lack = |admitted: &Admitted| admitted.missing(new, env.shape).into_iter().next().map(|(name, _)| name);
         let refusal = match (lack(&Admitted::default()), lack(&shared.admitted)) {
-            (Some(resource), _) => Some((Pod::INFEASIBLE, format!("Node didn't have enough capacity: {resource}"))),
-            (_, Some(resource)) => Some((DEFERRED, format!("Node didn't have enough resource: {resource}"))),
+            (Some(resource), _) if !env.config.version.has(ReleaseRule::ResizeWithinNode) => {
+                Some((Pod::INFEASIBLE, format!("Node didn't have enough capacity: {resource}")))
+            }
+            (_, Some(resource)) | (Some(resource), _) => {
+                Some((DEFERRED, format!("Node didn't have enough resource: {resource}")))
+            }
             (None, None) => None,
         };
         shared.admitted.add(if refusal.is_some() { old } else { new });

@@ -2,13 +2,14 @@
 
 use std::collections::VecDeque;
 
-use clustersim_base::{Cause, Name, Order, SortedMap, Time};
-use clustersim_objects::image_reference::is_same;
+use clustersim_base::{Cause, Name, Order, ReleaseRule, SortedMap, Time};
+use clustersim_objects::image_reference::{host, is_same};
 use clustersim_objects::node::NodeImage;
 use clustersim_objects::pod::PullPolicy;
 use clustersim_objects::{Container, Pod, Uid};
 use clustersim_protocol::client::TokenBucket;
 use clustersim_protocol::wire::container::PullFor;
+use clustersim_protocol::wire::credentials::Login;
 
 use super::backoff::{Backoff, first_sync_after, sync_retry};
 use super::pod_worker::Waiting;
@@ -46,6 +47,9 @@ const LISTED_MAX: usize = 50;
 pub(super) struct Images {
     /// Image sizes in bytes.
     present: SortedMap<Name, u64>,
+    /// The logins with which images were pulled, or `None` for a pull without one. An image
+    /// without an entry was preloaded, and any pod may use it.
+    logins: SortedMap<Name, Vec<Option<Login>>>,
     queue: VecDeque<PullRequest>,
     active: Vec<PullRequest>,
     /// Per pod and image: the back-off, and when the last pull failed.
@@ -71,6 +75,7 @@ impl Images {
     pub fn new() -> Images {
         Images {
             present: SortedMap::new(),
+            logins: SortedMap::new(),
             queue: VecDeque::new(),
             active: Vec::new(),
             backoffs: SortedMap::new(),
@@ -106,7 +111,7 @@ impl Images {
     ) -> Ensure {
         let image = &container.image;
         let present = self.present.contains_key(image) || self.present.keys().any(|name| is_same(name, image));
-        match (policy(container), present) {
+        match (policy(container), present && self.may_use(pod, image, env)) {
             (PullPolicy::IfNotPresent | PullPolicy::Never, true) => return Ensure::Present,
             (PullPolicy::Never, false) => {
                 return Ensure::Held(Waiting::ErrImageNeverPull, sync_retry(env.now, env.stream));
@@ -122,6 +127,33 @@ impl Images {
         let (puller, image, queued) = (PullFor::of(pod), image.clone(), env.now);
         self.queue.push_back(PullRequest { pod: uid.clone(), index, image, puller, cause, queued, begun: queued });
         Ensure::Queued
+    }
+
+    /// Whether a pod may use an image that is present, without asking the registry
+    /// (`pullmanager`, MustAttemptImagePull).
+    fn may_use(&self, pod: &Pod, image: &Name, env: &Env) -> bool {
+        let Some(known) = self.logins.get(image) else { return true };
+        let own = env.config.credentials.logins(env.now, &PullFor::of(pod), host(image));
+        known.contains(&None) || own.into_iter().any(|login| known.contains(&Some(login)))
+    }
+
+    fn note_login(&mut self, puller: &PullFor, image: &Name, env: &Env) {
+        let credentials = &env.config.credentials;
+        if env.config.version.has(ReleaseRule::EnsureSecretPulledImages) && credentials.is_private(host(image)) {
+            let login = credentials.logins(env.now, puller, host(image)).first().copied();
+            let known = self.logins.entry(image.clone()).or_default();
+            if !known.contains(&login) {
+                known.push(login);
+            }
+        }
+    }
+
+    /// A real kubelet keeps the records of pulls on its disk. This one takes the image of a running
+    /// container as pulled by its pod.
+    pub fn adopt(&mut self, pod: &Pod, image: &Name, env: &Env) {
+        if env.config.credentials.is_private(host(image)) {
+            self.note_login(&PullFor::of(pod), image, env);
+        }
     }
 
     fn is_busy(&self, config: &Config) -> bool {
@@ -165,6 +197,7 @@ impl Images {
 
     pub fn remove(&mut self, image: &str) {
         self.present.remove(image);
+        self.logins.remove(image);
     }
 
     pub fn is_present(&self, image: &str) -> bool {
@@ -177,8 +210,9 @@ impl Images {
         *failed = now;
     }
 
-    pub fn succeeded(&mut self, pod: &Uid, image: &Name) {
-        self.backoffs.remove(&(pod.clone(), image.clone()));
+    pub fn succeeded(&mut self, request: &PullRequest, env: &Env) {
+        self.backoffs.remove(&(request.pod.clone(), request.image.clone()));
+        self.note_login(&request.puller, &request.image, env);
     }
 
     /// Drops the queued pulls and the back-off of a pod that is terminating.

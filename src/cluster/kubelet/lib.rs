@@ -82,6 +82,7 @@ use clustersim_objects::{Key, Kind, Labels, Meta, Node, Pod, Quantity, Shared, S
 use clustersim_protocol::client::{Informers, Reply, Session, SessionConfig, SessionOutput};
 use clustersim_protocol::wire::api::{Body, Scope, Verb};
 use clustersim_protocol::wire::container::{ContainerEvent, ImageGc};
+use clustersim_protocol::wire::credentials::Credentials;
 use clustersim_protocol::wire::{Actor, Address, ClientMessage, Input, NodeId, Outbox};
 pub use events::failed_probe;
 pub use gates::GateDelays;
@@ -148,6 +149,8 @@ pub struct Config {
     /// The first check always comes too early. Default 1 s.
     pub node_sync_period: Duration,
     pub version: KubernetesVersion,
+    /// The pull secrets of the run.
+    pub credentials: Arc<Credentials>,
     /// Whether pods wait for the ConfigMaps and Secrets that they refer to, as those of a real
     /// kubelet do. Otherwise all of them are assumed to exist. Default false.
     pub strict_references: bool,
@@ -207,6 +210,7 @@ impl Default for Config {
             start_up_time: Duration::from_secs(1),
             node_sync_period: Duration::from_secs(1),
             version: KubernetesVersion::default(),
+            credentials: Arc::default(),
             strict_references: false,
             doubtful_references: Arc::default(),
             for_clients: None,

@@ -39,6 +39,7 @@ pub(super) struct Shared {
     /// This is the first kubelet of its machine. The containers that it finds running became ready
     /// before the run.
     pub first_start: bool,
+    pub started_at: Time,
     /// Inputs that wait because the sync loop is blocked, oldest first.
     pub deferred: Vec<Deferred>,
 }
@@ -104,6 +105,7 @@ impl PodManager {
                 admitted: Admitted::default(),
                 relist_origin,
                 first_start,
+                started_at: now,
                 deferred: Vec::new(),
             },
             workers: SortedMap::new(),
@@ -279,6 +281,11 @@ impl PodManager {
         }
         self.by_key.insert(pod_key(&worker.stored), uid.clone());
         worker.observe(&self.shared, true, env);
+        for index in worker.indexes() {
+            if worker.record(index).started_at.is_some() {
+                self.shared.images.adopt(worker.pod(), &worker.spec(index).0.image, env);
+            }
+        }
         // `sync_mirrors` reports the state of a static pod.
         worker.reporting = is_static(worker.pod());
         if worker.stage == Stage::Sync && worker.pod().meta.is_deleting() {
@@ -527,6 +534,9 @@ impl PodManager {
 
     /// Handles the end of a pull. The container is created, or held until the pull is tried again.
     fn pull_ended(&mut self, request: &PullRequest, error: Option<PullError>, env: &mut Env) {
+        if error.is_none() {
+            self.shared.images.succeeded(request, env);
+        }
         let Some(worker) = self.workers.get_mut(&request.pod) else { return };
         worker.pull_reported(request, error.map_or_else(|| Ok(self.shared.images.size(&request.image)), Err), env);
         let image = request.image.clone();
@@ -536,9 +546,8 @@ impl PodManager {
                 worker.fact(fact::What::PullFailed { image, error: error.words().into() }).with(Detail::Pull(error))
             }
         });
-        match error {
-            None => self.shared.images.succeeded(&request.pod, &request.image),
-            Some(_) => self.shared.images.failed(env.now, &request.pod, &request.image, env.config),
+        if error.is_some() {
+            self.shared.images.failed(env.now, &request.pod, &request.image, env.config);
         }
         if worker.operation == Operation::Pull(request.index) {
             worker.pulled(request.index, error.is_none(), env);

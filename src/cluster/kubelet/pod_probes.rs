@@ -7,7 +7,7 @@
 //! back-off counts from the previous exit, so the third kill is the first that can be followed by a
 //! delay.
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, ReleaseRule, Time};
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::container::{ContainerId, ProbeKind};
 use clustersim_protocol::wire::fact::What;
@@ -21,6 +21,9 @@ const KINDS: [ProbeKind; 3] = [ProbeKind::Startup, ProbeKind::Liveness, ProbeKin
 /// A pod's first sync creates the probe workers after one poll of its volumes (`volume_manager.go`,
 /// podAttachAndMountRetryInterval).
 const MOUNT_WAIT: Duration = Duration::from_millis(300);
+/// A container that started less than this long before its kubelet counts as new
+/// (`prober_manager.go`, kubeletRestartGracePeriod).
+const RESTART_GRACE: Duration = Duration::from_secs(10);
 
 /// The result of a probe, as in `ContainerEvent::Probed`.
 pub(super) struct Probed {
@@ -50,15 +53,32 @@ impl PodWorker {
         }
     }
 
-    /// Starts the probes of a container that a relist has found running.
+    /// Whether a container that this kubelet adopts counts as started, and as ready.
     ///
     /// Containers that the first kubelet of a node adopts became ready before the run. A later
-    /// kubelet does not know the probe results of its predecessor.
-    pub fn begin_probes(&mut self, index: u16, adopted: bool, first_start: bool, env: &mut Env) {
+    /// kubelet does not know the probe results of its predecessor, but in later releases it
+    /// believes the pod's status.
+    fn inherited_results(&mut self, index: u16, shared: &Shared, env: &Env) -> (bool, bool) {
+        if shared.first_start {
+            return (true, true);
+        }
+        let is_new = self.record(index).started_at.is_none_or(|at| at + RESTART_GRACE >= shared.started_at);
+        if is_new || !env.config.version.has(ReleaseRule::StatusSurvivesKubeletRestart) {
+            return (false, false);
+        }
+        let (pod, name) = (self.pod(), &self.spec(index).0.name);
+        let mut statuses = pod.status.init_container_statuses.iter().chain(&pod.status.container_statuses);
+        let has_started = statuses.any(|status| status.name == *name && status.started == Some(true));
+        (has_started, has_started && pod.is_ready())
+    }
+
+    /// Starts the probes of a container that a relist has found running.
+    pub fn begin_probes(&mut self, index: u16, adopted: bool, shared: &Shared, env: &mut Env) {
         if self.is_regular_init(index) {
             return;
         }
-        let was_ready = adopted && first_start;
+        let (had_started, was_ready) =
+            if adopted { self.inherited_results(index, shared, env) } else { (false, false) };
 
         // The list stays for the life of the container, so it gets no spare capacity.
         let mut probes = Vec::with_capacity(KINDS.iter().filter_map(|kind| self.probe_spec(index, *kind)).count());
@@ -89,7 +109,7 @@ impl PodWorker {
         let startup_delay = self.probe_spec(index, ProbeKind::Startup).map(initial_delay);
         let record = self.record(index);
         record.probes = probes;
-        match startup_delay.filter(|_| !was_ready) {
+        match startup_delay.filter(|_| !had_started) {
             Some(delay) => {
                 let earliest =
                     record.started_at.expect("a running container has a start time").truncate_to_second() + delay;

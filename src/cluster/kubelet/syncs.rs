@@ -117,7 +117,7 @@ impl PodWorker {
             match record.state {
                 State::Running => {
                     record.observed = Observed::Running;
-                    self.begin_probes(index, adopted, shared.first_start, env);
+                    self.begin_probes(index, adopted, shared, env);
                     // The first result of a readiness probe causes a sync, which probes once more.
                     self.is_sync_queued |= !adopted && self.probe_spec(index, ProbeKind::Readiness).is_some();
                 }

@@ -265,10 +265,8 @@ fn split_by_budget<'b>(
                 *left -= 1;
                 violates |= *left < 0;
             }
-            // RULE: FirstViolatedBudget, framework/preemption/util.go, A victim of a preemption no
-            // longer counts against further PodDisruptionBudgets once it violates one.
             // Upstream's order of the budgets is arbitrary. Here they are sorted by name.
-            if violates && release >= KubernetesVersion::V1_37 {
+            if violates && release.has(ReleaseRule::FirstViolatedBudget) {
                 break;
             }
         }

@@ -58,7 +58,7 @@ pub struct Workload {
     /// replaced by 1, 2, ... Default: one object, with its strings unchanged.
     pub copies: Option<u64>,
     /// Whether a real cluster has accepted these manifests. They are then simulated even if the
-    /// validation of Kubernetes 1.34 refuses them. Default: false.
+    /// validation of the cluster's release refuses them. Default: false.
     pub already_accepted: bool,
     /// Whether custom resources among these manifests are only stored. Otherwise the known kinds
     /// get the built-in objects that their operators would create. Default: false.
@@ -436,7 +436,7 @@ pub struct Within {
     /// The index of the fault in `faults`, from 0. Default 0.
     #[serde(default)]
     pub fault: u64,
-    /// How long after it began.
+    /// The time since the beginning of the fault.
     pub limit: Span,
 }
 

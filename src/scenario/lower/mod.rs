@@ -267,8 +267,7 @@ impl Lowering<'_> {
         }
         let mut timings = cluster.timings.lower();
         let release = cluster.kubernetes_version.0;
-        (timings.controllers.version, timings.kubelet.version) = (release, release);
-        timings.scheduler.version = release;
+        timings.set_release(release);
         self.shutdown(&cluster.shutdown_grace_period_by_pod_priority, &mut timings.kubelet.shutdown);
         self.leader_timings(&timings.controllers.leader, "cluster.timings.controllerManager");
         let by_timings = timings.scheduler.leader;
@@ -420,6 +419,7 @@ impl Lowering<'_> {
         self.node_needs(cluster, &mut plan);
         plan.timings.kubelet.has_image_disk = images::can_fill_a_disk(&plan);
         plan.images.credentials = self.credentials(&plan, scenario.strict_references);
+        plan.timings.kubelet.credentials = Arc::new(plan.images.credentials.clone());
         if let Some(profile) = self.profile(scenario) {
             profile.apply(&mut plan);
         }
@@ -428,7 +428,7 @@ impl Lowering<'_> {
         plan.timings.kubelet.doubtful_references = Arc::new(self.doubtful_references(&plan));
         plan.timings.kubelet.expects_resizes = plan.steps.iter().any(|step| step.action.is_resize());
         self.symptoms(&mut plan);
-        self.closed_gates(plan.timings.kubelet.version);
+        self.unsimulated_rules(&plan);
         let mut kinds = ServedKinds::of(plan.manifests());
         if scenario.strict_references || !symptoms::missing_configs(&plan).is_empty() {
             // A kubelet can only read objects of kinds that are served.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use clustersim_base::digest::stable_hash;
-use clustersim_base::{Duration, Name};
+use clustersim_base::{Duration, KubernetesVersion, Name};
 use clustersim_manifest::{Concern, Errors, InputError, Node, Place};
 use clustersim_objects::{Edition, Key, ServedKinds};
 use clustersim_saved as saved;
@@ -23,7 +23,10 @@ impl Lowering<'_> {
         let implied = implied::definitions(plan).into_iter().chain(implied::storage_class(plan));
         plan.workload.extend(implied.map(Arc::new));
         let edition = plan.served.as_ref().map(|served| served.edition).unwrap_or_default();
-        let kinds = ServedKinds::open(plan.manifests(), edition);
+        if edition < Edition::Fourth {
+            plan.timings.apiserver.release = KubernetesVersion::V1_34;
+        }
+        let kinds = ServedKinds::open(plan.manifests(), edition, plan.timings.apiserver.release);
         plan.timings.etcd.snapshot_bytes = kinds.is_open_since(Edition::Second).then_some(16 << 20);
         plan.timings.set_kinds(kinds);
         if edition >= Edition::Second {

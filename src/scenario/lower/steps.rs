@@ -258,7 +258,7 @@ impl Lowering<'_> {
         let named = built_in.filter(is_applied).or(of_kind().find(|key| key.name() == name).map(Key::kind));
         let found = named.or(built_in).or(of_kind().next().map(Key::kind));
         let Some(kind) = found.or_else(|| (kind == "NodePool").then(Kind::node_pool)) else {
-            let message = format!("\"{}\" is not a kind of Kubernetes 1.34", short(kind));
+            let message = format!("\"{}\" is not a kind of Kubernetes", short(kind));
             let known = Kind::built_in().chain(custom.iter().map(Key::kind)).map(Kind::name);
             self.error(&at(path, "kind"), message, |error| error.suggesting(kind, known));
             return None;

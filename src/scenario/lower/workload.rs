@@ -262,7 +262,7 @@ impl Lowering<'_> {
             patch::strategic(schema, &mut json, fields).ok().and_then(|()| Object::from_json_as(key.kind(), json).ok());
         let Some(new) = new.map(Arc::new) else { return };
         let written = Written { file: &self.place(path).0, node: &node, path: &Path::new(path) };
-        let warnings = written.check_patch(&self.used_kinds, &old, &new, &mut self.errors);
+        let warnings = written.check_patch(&self.used_kinds, self.release, &old, &new, &mut self.errors);
         let refusal = warnings.first().map(|first| Refusal::new(key.kind(), key.name(), written.path, &first.path));
         self.warnings.extend(warnings);
         if self.leave_out(refusal.as_slice()) || !is_known {
@@ -286,7 +286,8 @@ impl Lowering<'_> {
         let key = object.key();
         let first = self.live(&key).and(self.objects.get(&key)).filter(|_| !self.is_imported(&key));
         let Some(first) = first else { return Vec::new() };
-        let mut creator = Creator::new(clustersim_apiserver::Config::default(), self.start, Seed(0).stream("check"));
+        let config = clustersim_apiserver::Config { release: self.release, ..Default::default() };
+        let mut creator = Creator::new(config, self.start, Seed(0).stream("check"));
         let Ok(live) = creator.create(first) else { return Vec::new() };
         // Only the run shows whether a Service has the address that its manifest now names.
         let address = |object: &Object| object.as_service().map(|service| service.spec.cluster_ip.clone());
@@ -302,7 +303,7 @@ impl Lowering<'_> {
         {
             new.spec.resources.clone_from(&old.spec.resources);
         }
-        validation::validate_update(&live, &new)
+        validation::validate_update(&live, &new, self.release)
     }
 
     /// Notes the ConfigMaps and Secrets that the object's pods need. `base` is the path of the

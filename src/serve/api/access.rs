@@ -7,6 +7,7 @@
 //! signer.
 
 use clustersim_apiserver::rbac::{Action, Store};
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use clustersim_base::{Name, SortedMap};
 use clustersim_objects::Kind;
 use clustersim_protocol::wire::field_selector::{self, Selectable};
@@ -37,7 +38,7 @@ impl Api {
                     tokens::authenticate(token, run, &[ISSUER]).map_err(|_| Failure::unauthorized())?.0
                 }
             };
-            let user = mask.worn_by(user, store)?;
+            let user = mask.worn_by(user, store, self.built_in.release())?;
             let (method, selected) = (request.method.as_str().to_lowercase(), selected_name(request));
             let action = match resource {
                 None => Action { verb: &method, path: Some(&request.path), ..Action::default() },
@@ -52,6 +53,11 @@ impl Api {
                 }
             };
             action.check(store, &user)?;
+            let is_stream =
+                action.resource == "pods" && matches!(action.subresource, "exec" | "attach" | "portforward");
+            if is_stream && self.built_in.release().has(ReleaseRule::WebSocketNeedsCreate) {
+                Action { verb: "create", ..action }.check(store, &user)?;
+            }
             Ok(user)
         })
     }
@@ -94,12 +100,15 @@ impl Mask {
     }
 
     /// The user as whom the sender acts. The sender needs the verb `impersonate` for each part.
-    fn worn_by(self, sender: UserInfo, store: &dyn Store) -> Result<UserInfo, Failure> {
+    fn worn_by(self, sender: UserInfo, store: &dyn Store, release: KubernetesVersion) -> Result<UserInfo, Failure> {
         if self == Mask::default() {
             return Ok(sender);
         } else if self.username.is_empty() {
-            let message = "Internal error occurred: requested groups, a uid or extras without impersonating a user";
-            return Err(Failure::new(500, "InternalError", message));
+            let why = "requested groups, a uid or extras without impersonating a user";
+            if release.has(ReleaseRule::ImpersonationStatus) {
+                return Err(Failure::new(400, "BadRequest", why));
+            }
+            return Err(Failure::new(500, "InternalError", format!("Internal error occurred: {why}")));
         }
         let mut user = UserInfo { username: self.username, uid: self.uid, groups: self.groups, extra: self.extra };
         let of = |group, resource, name| Action { verb: "impersonate", group, resource, name, ..Action::default() };

@@ -39,12 +39,13 @@ use path::Target;
 impl Listener {
     /// Serves the API of a cluster until the future is dropped. It must run in a `LocalSet`.
     pub(crate) async fn run(self, link: Link) {
+        let release = link.inspect(|run| run.plan.timings.apiserver.release);
         let api = Rc::new(Api {
             link,
             url: self.url(),
             credentials: self.credentials(),
-            built_in: Catalog::default(),
-            defined: RefCell::default(),
+            built_in: Catalog::built_in(release),
+            defined: RefCell::new(Defined { catalog: Rc::new(Catalog::built_in(release)), ..Defined::default() }),
             open_api: openapi::Documents::default(),
             streams: Rc::default(),
             max_streams: self.limits.watches,
@@ -226,7 +227,8 @@ impl Api {
             let definitions: Vec<&Stored> = following.take_while(|stored| stored.key.kind() == kind).collect();
             let revisions: Vec<Revision> = definitions.iter().map(|stored| stored.revision).collect();
             if defined.epoch != epoch || defined.revisions != revisions {
-                defined.catalog = Rc::new(Catalog::new(definitions.iter().map(|stored| &*stored.object)));
+                defined.catalog =
+                    Rc::new(Catalog::new(self.built_in.release(), definitions.iter().map(|stored| &*stored.object)));
             }
             (defined.epoch, defined.checked, defined.revisions) = (epoch, observer.revision(), revisions);
         });

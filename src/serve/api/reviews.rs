@@ -98,7 +98,7 @@ impl Call<'_> {
         if !is_unset(&document["kind"]) && document["kind"] != kind {
             return Err(self.undecodable(&format!("its kind is {}", document["kind"])));
         }
-        let schema = Schema::of_kind(api_version, kind).ok_or_else(Failure::no_route)?;
+        let schema = Schema::of_kind_in(self.resource.release, api_version, kind).ok_or_else(Failure::no_route)?;
         let unknown = check::prune(schema, &mut document).map_err(|error| self.undecodable(&error.to_string()))?;
         let unknown = unknown.iter().map(|path| format!("unknown field {path:?}")).collect();
         warnings.extend(warn_or_refuse(unknown, &options).map_err(|why| self.undecodable(&why))?);

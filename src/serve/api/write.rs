@@ -179,7 +179,7 @@ impl Call<'_> {
             // The request won't reach the API server, which finds the unknown fields of all others.
             let unknown = match self.resource.custom.as_ref().filter(|_| !has_protobuf) {
                 Some(custom) => clustersim_fields::custom::decode(custom.open_api(), &mut document.clone()).ok(),
-                None => Schema::of_kind(self.api_version(), self.kind_name())
+                None => Schema::of_kind_in(self.resource.release, self.api_version(), self.kind_name())
                     .and_then(|schema| clustersim_fields::check::prune(schema, &mut document.clone()).ok()),
             };
             duplicates = decode::with_unknown(self.request, duplicates, &unknown.unwrap_or_default());

@@ -179,8 +179,9 @@ impl State {
         let objects = run.engine.actors.observer().objects().values();
         let definitions = Vec::from_iter(objects.filter(|stored| stored.key.kind() == Kind::DEFINITION));
         let revisions = Vec::from_iter(definitions.iter().map(|stored| stored.revision));
-        if revisions != self.definitions {
-            self.catalog = Catalog::new(definitions.iter().map(|stored| &*stored.object));
+        let release = run.plan.timings.apiserver.release;
+        if revisions != self.definitions || release != self.catalog.release() {
+            self.catalog = Catalog::new(release, definitions.iter().map(|stored| &*stored.object));
             self.definitions = revisions;
         }
     }

@@ -26,6 +26,7 @@ mod way;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use clustersim_base::KubernetesVersion;
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, Time};
 pub use clustersim_clients::operator::{APPLY_WORKLOAD, Action, Drain, Step, etcdctl};
@@ -227,6 +228,11 @@ pub enum PlanKind<'p> {
 }
 
 impl Plan {
+    /// The release of Kubernetes with which the cluster starts.
+    pub fn release(&self) -> KubernetesVersion {
+        self.timings.kubelet.version
+    }
+
     /// Whether a journal or saved decisions need the times of a run in which nothing sleeps.
     pub fn must_stay_awake(&self) -> bool {
         let timing = self.external_policy.as_ref().map(|policy| policy.timing());
@@ -400,6 +406,15 @@ pub struct Timings {
 }
 
 impl Timings {
+    /// Sets the release of every component.
+    pub fn set_release(&mut self, release: KubernetesVersion) {
+        self.apiserver.release = release;
+        Arc::make_mut(&mut self.apiserver.admission).release = release;
+        self.controllers.version = release;
+        self.scheduler.version = release;
+        self.kubelet.version = release;
+    }
+
     /// Sets the kinds that the API server serves, for every component that watches them.
     pub fn set_kinds(&mut self, kinds: ServedKinds) {
         self.scheduler.kinds = kinds.clone();

@@ -4,11 +4,11 @@ use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::image_reference::{canonical, is_same, normal};
 use clustersim_objects::images::{Stated, well_known};
 use clustersim_protocol::wire::MachineId;
+use clustersim_protocol::wire::credentials::Credentials;
 
 use super::distribution::Distribution;
 use super::image_manifest::{ImageIndex, Manifest};
 use super::presets;
-use super::registry::credentials::Credentials;
 use super::registry::log::ImageBuild;
 
 /// How the program of an image fails, whatever the behaviour of its workload says. It answers no

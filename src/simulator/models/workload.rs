@@ -328,7 +328,7 @@ impl Workloads {
         let planned = self.planned(pod);
         let is_complete = match edition {
             Edition::First => !std::ptr::eq(planned, &self.default),
-            Edition::Second | Edition::Third => planned.stop_code == TERMINATED,
+            Edition::Second | Edition::Third | Edition::Fourth => planned.stop_code == TERMINATED,
         };
         if is_meant_to_end && !is_complete {
             self.of_jobs.insert(pod.clone());

@@ -75,11 +75,10 @@ impl WantedFigure {
 
 /// The help of `--figure`.
 pub fn help() -> String {
-    format!(
-        "Also write figure.png: this one figure in a large panel, for a slide. One of {}, or a name from sweep.csv \
-         such as fault1.default/web.ready_again_after",
-        Vec::from_iter(offered().map(short)).join(", ")
-    )
+    "Also write figure.png: this one figure in a large panel, for a slide. NAME is a metric such as readyAgain, \
+     failedRequests or cost, or a name from sweep.csv such as fault1.default/web.ready_again_after. The error for an \
+     unknown name lists all metrics"
+        .to_owned()
 }
 
 fn offered() -> impl Iterator<Item = Metric> {

@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use clustersim_base::KubernetesVersion;
 use clustersim_clients::operator::apply::merged;
 use clustersim_fields::Schema;
 use clustersim_fields::apply::{Request, apply};
@@ -36,9 +37,11 @@ pub fn hazard(old: &Value, new: &Value) -> Option<Hazard> {
     let original = Object::from_json(old.clone()).ok()?;
     let before = with_defaults(old)?;
     let live = with_defaults(new)?;
-    let known = validate_update(&before, &before);
-    let is_refused = validate_update(&before, &live).iter().any(|violation| !known.contains(violation));
-    if is_refused || !Intake::new(live.kind(), None).forbidden_changes(&before, &live).is_empty() {
+    // Later releases allow more changes.
+    let release = KubernetesVersion::OLDEST;
+    let known = validate_update(&before, &before, release);
+    let is_refused = validate_update(&before, &live, release).iter().any(|violation| !known.contains(violation));
+    if is_refused || !Intake::new(live.kind(), None, release).forbidden_changes(&before, &live).is_empty() {
         return Some(Hazard::Immutable);
     }
     let is_valid = |result: Value| made::edited(&original, result).is_some();

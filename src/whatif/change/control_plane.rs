@@ -7,7 +7,7 @@ use clustersim_base::{Name, SortedSet};
 use clustersim_protocol::wire::MachineId;
 use clustersim_simulator::engine::plan::{Fault, FaultPlan, Plan, PowerLoss};
 
-const ROLES: [&str; 3] =
+pub(super) const ROLES: [&str; 3] =
     ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/controlplane", "node-role.kubernetes.io/master"];
 
 /// The control-plane nodes of a dump.

@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 use std::sync::{Arc, OnceLock};
 
 use clustersim_analysis::origin::Origin;
-use clustersim_base::{Duration, Name, SortedMap, Time};
+use clustersim_base::{Duration, KubernetesVersion, Name, SortedMap, Time};
 use clustersim_clients::operator::in_template;
 use clustersim_manifest::{Concern, InputError, Syntax, Warning};
 use clustersim_objects::{Key, Kind, Object};
@@ -24,7 +24,7 @@ use super::arrival::Arrival;
 use super::bad_image::BadImage;
 use super::input::{Faults, Input};
 use super::inputs::Inputs;
-use super::{Change, find, nodes, wrong};
+use super::{Change, find, nodes, upgrade, wrong};
 use crate::accept::Acceptance;
 use crate::answer::Verdict;
 use crate::judge::{About, Finding, KnownGraph, Standard};
@@ -69,7 +69,7 @@ pub struct Question {
     pub manifests: Option<Manifests>,
     /// The longest time from the first change to the end of a run.
     pub limit: Duration,
-    /// Replaces `limit` in a cluster with a node autoscaler.
+    /// Replaces `limit` in a cluster with a node autoscaler. `None` if the user has set the limit.
     pub autoscaled_limit: Option<Duration>,
     /// The share of a Service's requests that may fail in a minute, from 0 to 1.
     pub max_failed: f64,
@@ -90,6 +90,13 @@ pub struct Manifests {
     pub faults: Faults,
     /// The objects that the manifests need and lack, apart from namespaces.
     pub stand_ins: Vec<Key>,
+}
+
+impl Question {
+    /// The release to which a change upgrades the cluster.
+    pub fn upgrade(&self) -> Option<KubernetesVersion> {
+        self.changes.iter().find_map(|change| if let Change::Upgrade(release) = change { Some(*release) } else { None })
+    }
 }
 
 /// Manifests whose pods the simulation lacks.
@@ -157,8 +164,9 @@ impl PlannedChange {
     /// Whether an origin with this description is one of its steps, or its loss.
     pub fn is_origin(&self, origin: Origin, description: &str) -> bool {
         let is_step = matches!(origin, Origin::Step(step) if self.steps.contains(&step));
+        let is_restart = matches!(self.asked, Some(Change::Upgrade(_))) && self.description == description;
         let is_loss = self.loss.as_ref().is_some_and(|(_, fault)| *fault.description == *description);
-        is_step || (is_loss && matches!(origin, Origin::Fault(_)))
+        is_step || ((is_loss || is_restart) && matches!(origin, Origin::Fault(_)))
     }
 }
 
@@ -222,7 +230,7 @@ impl Experiment {
                 Ok((loaded, _)) if nodes::needs_karpenter(&loaded.plan, &question) => {
                     question.sets.push(nodes::WITH_KARPENTER.to_owned());
                 }
-                Ok((loaded, _)) if !knows_release && inputs.admit_in(loaded.plan.timings.kubelet.version) => {
+                Ok((loaded, _)) if !knows_release && inputs.admit_in(loaded.plan.release()) => {
                     knows_release = true;
                 }
                 Ok(loaded) => break loaded,
@@ -241,6 +249,9 @@ impl Experiment {
             sysctls.push("*".into());
         }
         question.limit = question.autoscaled_limit.filter(|_| plan.is_autoscaled()).unwrap_or(question.limit);
+        if question.upgrade().is_some() && question.autoscaled_limit.is_some() {
+            question.limit = question.limit.max(upgrade::time_needed(&plan));
+        }
         warnings.retain(|warning| warning.concern.rank() <= Concern::Other.rank());
         // NodePools are the only imported objects that get warnings about their fields.
         let of_pools = warnings.iter().filter(|it| it.file == source.file && it.path.starts_with("spec."));
@@ -397,7 +408,10 @@ impl Experiment {
     }
 
     pub(crate) fn brings_nodes(&self) -> bool {
-        self.question.changes.iter().any(|change| matches!(change, Change::AddNodes { .. } | Change::ReplaceNodes(_)))
+        self.question
+            .changes
+            .iter()
+            .any(|change| matches!(change, Change::AddNodes { .. } | Change::ReplaceNodes(_) | Change::Upgrade(_)))
     }
 
     /// Whether the cluster may have objects of this kind that the dump lacks.
@@ -461,7 +475,7 @@ struct Added {
 }
 
 impl Added {
-    fn read(question: &Question, inputs: &Inputs) -> Result<Added, Vec<InputError>> {
+    fn read(source: &Source, question: &Question, inputs: &Inputs) -> Result<Added, Vec<InputError>> {
         let mut added = Added::default();
         let base = question.base.clone().map(Change::Apply);
         let changes = question.changes.iter().map(|change| (change.flag(), change));
@@ -469,6 +483,11 @@ impl Added {
             question.provisioning.iter().for_each(|it| step["provisioningDelay"] = json!(format_duration(*it)));
             question.node_size.iter().for_each(|size| step["capacity"] = size.clone());
             step
+        };
+        let replacement = |selector: &str| {
+            let mut step = json!({ "selector": selector, "force": question.force });
+            question.surge.iter().for_each(|surge| step["surge"] = json!(surge));
+            json!({ "replaceNodes": with_machines(step) })
         };
         let mut lost_zones = Vec::new();
         for (flag, change) in base.iter().map(|base| ("--base", base)).chain(changes) {
@@ -482,10 +501,12 @@ impl Added {
                     // `Inputs` finds the object of an error or warning by this name.
                     added.files.extend(files.into_iter().map(|file| ManifestFile { shown: file.name.clone(), ..file }));
                 }
-                Change::ReplaceNodes(selector) => {
-                    let mut step = json!({ "selector": selector, "force": question.force });
-                    question.surge.iter().for_each(|surge| step["surge"] = json!(surge));
-                    added.steps.push((flag, json!({ "replaceNodes": with_machines(step) })));
+                Change::ReplaceNodes(selector) => added.steps.push((flag, replacement(selector))),
+                Change::Upgrade(_) => {
+                    let sets = Vec::from_iter(question.sets.iter().filter(|set| !set.starts_with("graph.")).cloned());
+                    if upgrade::has_workers(&clustersim_scenario::load(source, &sets)?.plan) {
+                        added.steps.push((flag, replacement(&upgrade::workers())));
+                    }
                 }
                 Change::AddNodes { selector, count } => {
                     let mut step = json!({ "count": count, "exceptZones": lost_zones });
@@ -520,7 +541,7 @@ impl Added {
 
 /// Loads the scenario with further steps and faults at its end.
 fn load(source: &Source, question: &Question, inputs: &Inputs) -> Result<(Loaded, Added), Vec<InputError>> {
-    let added = Added::read(question, inputs)?;
+    let added = Added::read(source, question, inputs)?;
     let parsed = |file: &str, text: &[u8]| clustersim_manifest::parse(file, text, Syntax::of(file, text)).ok()?.pop();
     // A graph may name objects that only the changes bring.
     let others: Vec<String> = question.sets.iter().filter(|set| !set.starts_with("graph.")).cloned().collect();
@@ -576,6 +597,12 @@ fn actions(
         Change::Apply(_) | Change::ReplaceNodes(_) | Change::AddNodes { .. } => {
             let step = lowered();
             (step.description.to_string(), vec![step.action])
+        }
+        Change::Upgrade(release) => {
+            upgrade::check(plan, *release)?;
+            let mut actions = upgrade::in_place(plan, force);
+            actions.extend(upgrade::has_workers(plan).then(|| lowered().action));
+            (format!("upgrade to Kubernetes {release}"), actions)
         }
         Change::Cordon(selector) => {
             (format!("cordon {selector}"), names(selector)?.into_iter().map(|node| Action::Cordon { node }).collect())

@@ -152,15 +152,24 @@ impl Document {
         }
     }
 
-    /// Why an API server would refuse to create the object. With `Warn`, only the errors that
-    /// prevent its simulation.
+    /// Why an API server of any release would refuse to create the object. With `Warn`, only the
+    /// errors that prevent its simulation.
     fn errors(&self, kinds: &mut UsedKinds, strictness: Strictness) -> Vec<InputError> {
-        let (file, node, path) = (self.file.as_str(), &self.node, &Path::default());
-        if let Some(error) = clustersim_manifest::refusal(file, node, path) {
+        if let Some(error) = clustersim_manifest::refusal(&self.file, &self.node, &Path::default()) {
             return vec![error];
         }
-        let (destination, mut errors) =
-            (Destination { strictness, release: KubernetesVersion::V1_34, update: &|_| None }, Errors::default());
+        let mut errors = self.errors_in(KubernetesVersion::NEWEST_JUDGED, kinds, strictness);
+        if !errors.is_empty() {
+            let of_oldest = self.errors_in(KubernetesVersion::OLDEST, kinds, strictness);
+            errors.retain(|error| of_oldest.iter().any(|other| other.path == error.path));
+        }
+        errors
+    }
+
+    fn errors_in(&self, release: KubernetesVersion, kinds: &mut UsedKinds, strictness: Strictness) -> Vec<InputError> {
+        let (file, node, path) = (self.file.as_str(), &self.node, &Path::default());
+        let destination = Destination { strictness, release, update: &|_| None };
+        let mut errors = Errors::default();
         let read =
             clustersim_scenario::manifests::objects_of(kinds, destination, Written { file, node, path }, &mut errors);
         if read.objects.is_empty() && errors.is_empty() {

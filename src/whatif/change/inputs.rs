@@ -292,7 +292,8 @@ fn changes_immutable_field(old: &Document, new: &Document) -> bool {
     let read =
         |it: &Document| manifests::objects("", &it.node, &Default::default(), &mut Default::default()).objects.pop();
     let Some((old, new)) = read(old).zip(read(new)) else { return false };
-    new.kind() != Kind::PersistentVolumeClaim && !Intake::new(new.kind(), None).forbidden_changes(&old, &new).is_empty()
+    new.kind() != Kind::PersistentVolumeClaim
+        && !Intake::new(new.kind(), None, Default::default()).forbidden_changes(&old, &new).is_empty()
 }
 
 /// Keeps the last manifest of each object, which is the one that `kubectl apply` leaves. Returns

@@ -25,7 +25,7 @@ pub fn edited(old: &Object, manifest: Value) -> Option<Object> {
 }
 
 fn violations(object: &Object) -> Vec<Violation> {
-    Intake::new(object.kind(), None).accept(object.to_json()).violations
+    Intake::new(object.kind(), None, Default::default()).accept(object.to_json()).violations
 }
 
 #[cfg(test)]

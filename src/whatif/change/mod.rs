@@ -16,9 +16,10 @@ pub(crate) mod schedule;
 pub mod spot;
 pub mod stand_ins;
 pub mod sync;
+pub mod upgrade;
 
 use bad_image::Flaw;
-use clustersim_base::{SortedMap, SortedSet};
+use clustersim_base::{KubernetesVersion, SortedMap, SortedSet};
 use clustersim_manifest::{InputError, short};
 use clustersim_objects::Reference;
 use clustersim_objects::{Key, Kind, Object};
@@ -50,6 +51,8 @@ pub enum Change {
     /// A node, a group or a label selector.
     Drain(String),
     ReplaceNodes(String),
+    /// The control plane, and then all nodes, get this release.
+    Upgrade(KubernetesVersion),
     /// More nodes like the selected ones, or like those of the largest pool without taints.
     AddNodes {
         selector: Option<String>,
@@ -145,6 +148,7 @@ impl Change {
             | Change::Restart(_) => false,
             Change::Drain(_)
             | Change::ReplaceNodes(_)
+            | Change::Upgrade(_)
             | Change::AddNodes { .. }
             | Change::Cordon(_)
             | Change::Uncordon(_)
@@ -165,6 +169,7 @@ impl Change {
             Change::Restart(_) => "--restart",
             Change::Drain(_) => "--drain",
             Change::ReplaceNodes(_) => "--replace-nodes",
+            Change::Upgrade(_) => "--upgrade",
             Change::AddNodes { .. } => "--add-nodes",
             Change::Cordon(_) => "--cordon",
             Change::Uncordon(_) => "--uncordon",

@@ -17,6 +17,7 @@ mod ruling;
 use clustersim_analysis::difference::Course;
 pub use clustersim_analysis::harms::Class;
 pub use effects::autoscaled;
+pub use effects::upgrade::Upgrade;
 pub(crate) use effects::{Runs, describe, failing_anyway, operators, present};
 pub use finding::{About, Finding};
 pub(crate) use finding::{Explanation, FOR_GOOD, GivesWayTo};

@@ -329,16 +329,27 @@ risks! {
 
     /// The real API server may refuse or drop a field, so the verdict is unsure. Either a custom
     /// resource newly differs from the published CustomResourceDefinition of its kind, or a
-    /// built-in field or API version needs a recent release of Kubernetes. In the second case, the
-    /// detail is the field. A misspelt field of a built-in kind is `blocked.refused` instead.
+    /// built-in field or API version needs a feature gate that is off by default. In the second
+    /// case, the detail is the field. A field that the cluster's release lacks, or a misspelt one,
+    /// is `blocked.refused` instead.
     ///
-    /// Example: An `emptyDir` volume gets the field `mode`, which Kubernetes before 1.37 refuses.
-    /// The finding is `unknown-field.mode:Deployment/default/web`.
+    /// Example: A pod gets the field `schedulingGroup`, which needs the gate GenericWorkload. The
+    /// finding is `unknown-field.schedulingGroup:Deployment/default/web`.
     ///
     /// What to do: Correct the field. If your cluster has another release of the
-    /// CustomResourceDefinition, add it to the inputs. If your Kubernetes is recent enough, accept
-    /// the finding.
+    /// CustomResourceDefinition, add it to the inputs. If it has the feature gate, accept the
+    /// finding.
     UnknownField "unknown-field",
+
+    /// After `--upgrade`, the API server would refuse to create a stored object again. The object
+    /// stays, but a restore from a backup or a deployment to a new cluster fails. If it is a
+    /// workload, its new pods may be refused at once. The verdict is harm.
+    ///
+    /// Example: A NetworkPolicy has the CIDR `203.0.113.7/24`, which Kubernetes 1.36 refuses. The
+    /// finding is `upgrade:NetworkPolicy/default/web`.
+    ///
+    /// What to do: Correct the object before the upgrade.
+    Upgrade "upgrade",
 
     /// A custom resource breaks a known rule of its controller, although the API server accepts it.
     /// For example, the template of an ExternalSecret reads a key that it does not fetch, or two

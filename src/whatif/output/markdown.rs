@@ -2,7 +2,7 @@
 
 use clustersim_base::text::printable;
 
-use super::text::{advice, duration, headline, node_lists, sentence, some, summary};
+use super::text::{advice, cluster_lists, duration, headline, sentence, some, summary};
 use crate::answer::Answer;
 use crate::judge::Finding;
 
@@ -46,7 +46,7 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
     blocks.extend(super::calls::lists(answer, MOST_WORKLOADS).iter().filter_map(|(title, lines)| list(title, lines)));
     blocks.extend(list("All findings", &words(judged, sentence)));
     blocks.extend(list("Warnings", &answer.warnings));
-    blocks.extend(node_lists(answer, MOST_WORKLOADS).iter().filter_map(|(title, entries)| list(title, entries)));
+    blocks.extend(cluster_lists(answer, MOST_WORKLOADS).iter().filter_map(|(title, entries)| list(title, entries)));
     blocks.extend(list("Assumed", &answer.assumptions));
     // The command is one line that begins with a word, so it can't end the block.
     blocks.push(format!("```sh\n{}\n```", printable(command)));

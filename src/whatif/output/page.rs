@@ -96,7 +96,7 @@ fn sections(answer: &Answer) -> Vec<Section> {
     let finding = |it: &Finding| Line::new(tone(it.class.verdict()), text::sentence(answer, it));
     let findings = Section::list("Findings", judged.iter().map(finding).collect());
     let of_nodes =
-        text::node_lists(answer, MOST_LISTED).into_iter().map(|(title, lines)| list(title, Tone::Plain, &lines));
+        text::cluster_lists(answer, MOST_LISTED).into_iter().map(|(title, lines)| list(title, Tone::Plain, &lines));
     let others = [
         judged.first().and_then(|first| Section::verbatim("Patch", &first.patch)),
         list("Skipped", Tone::Warn, &answer.skipped),

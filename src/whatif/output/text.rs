@@ -9,6 +9,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 use crate::answer::{Answer, SeedVerdict, Verdict};
 use crate::judge::Finding;
 use crate::judge::PROGRAM;
+use crate::judge::Upgrade;
 use crate::run::fleet::FleetChange;
 
 /// The entries of a list that are shown without `--verbose`.
@@ -35,8 +36,36 @@ pub(crate) fn about_nodes(answer: &Answer) -> Option<&String> {
     answer.nodes.as_ref().map(|nodes| &nodes.summary).filter(|summary| !summary.is_empty())
 }
 
-/// The lists about node autoscalers, each with its title.
-pub(crate) fn node_lists(answer: &Answer, most: usize) -> Vec<(&'static str, Vec<String>)> {
+/// The lists about an upgrade and about node autoscalers, each with its title.
+pub(crate) fn cluster_lists(answer: &Answer, most: usize) -> Vec<(&'static str, Vec<String>)> {
+    let mut lists = answer.upgrade.as_ref().map(|upgrade| upgrade_lists(upgrade, most)).unwrap_or_default();
+    lists.extend(node_lists(answer, most));
+    lists
+}
+
+fn upgrade_lists(upgrade: &Upgrade, most: usize) -> Vec<(&'static str, Vec<String>)> {
+    let Upgrade { from, to, .. } = upgrade;
+    let time = span(Duration::from_secs(upgrade.control_plane_seconds));
+    let mut course = vec![format!("from {from} to {to}: the control plane takes {time}, and then the nodes follow")];
+    course.push(match upgrade.refused.len() {
+        0 => format!("{to} accepts all stored objects"),
+        refused => format!(
+            "{to} would refuse {}: {}",
+            count(refused, "stored object"),
+            some(&upgrade.refused, most).join(", ")
+        ),
+    });
+    let mut rules = Vec::new();
+    for rule in &upgrade.rules {
+        let objects =
+            if rule.objects.is_empty() { "any cluster".to_owned() } else { some(&rule.objects, most).join(", ") };
+        let gap = if rule.simulated { "" } else { "; the difference is not simulated" };
+        rules.push(format!("{} ({objects}{gap})", rule.text));
+    }
+    vec![("Upgrade", course), ("New rules", rules)]
+}
+
+fn node_lists(answer: &Answer, most: usize) -> Vec<(&'static str, Vec<String>)> {
     let Some(mut lists) = answer.nodes.as_ref().map(|nodes| nodes.lists(most).to_vec()) else { return Vec::new() };
     // Without a finding, the headline has the summary.
     lists[0].1.splice(..0, about_nodes(answer).filter(|_| !answer.judged_and_dips().0.is_empty()).cloned());
@@ -151,7 +180,7 @@ pub fn text(answer: &Answer, verbose: bool) -> String {
     for (title, entries) in
         [entries, ("Also", some(&others, most)), ("Only the program knows", notes(judged, most)), calls]
             .into_iter()
-            .chain(node_lists(answer, most))
+            .chain(cluster_lists(answer, most))
             .chain(last)
     {
         let margin = |number: usize| if number == 0 { format!("{title}:") } else { " ".repeat(title.len() + 1) };

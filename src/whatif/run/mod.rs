@@ -130,6 +130,7 @@ fn judged(with: ObservedRun, without: Course, alone: Option<&Alone>) -> SeedResu
         effects: judge::describe(&with),
         nodes: fleet::due_to_changes(&with, alone),
         left_alone: alone.and_then(|alone| alone.change.clone()),
+        upgrade: judge::Upgrade::of(&with),
         unhealthy,
         assumptions,
         took: with.last_effect.since(with.measured.begin),

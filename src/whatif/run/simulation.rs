@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use clustersim_base::KubernetesVersion;
 use clustersim_base::{Duration, Name, SortedSet, Time};
 use clustersim_objects::{Key, Kind, Object, Phase, Pod, PodDisruptionBudget, Uid};
 use clustersim_simulator::engine::Options;
@@ -23,6 +24,7 @@ use super::{ObservedRun, ageing};
 use crate::NoAnswer;
 use crate::change::control_plane;
 use crate::change::experiment::{Experiment, PlannedChange, targets};
+use crate::change::{Change, upgrade};
 use crate::state;
 
 /// The longest wait for a steady cluster before the first change.
@@ -223,6 +225,9 @@ impl<'e> Simulation<'e> {
             }
             self.begin_change(change);
             self.await_interruption(change)?;
+            if let Some(Change::Upgrade(release)) = change.asked {
+                self.upgrade_control_plane(change, release, limit)?;
+            }
             let schedule = &self.run.experiment.arrival.schedule;
             for step in change.steps.iter().filter(|step| !schedule.steps.contains(*step)) {
                 goes_on = goes_on && self.run_steps(&[*step], limit)?;
@@ -232,6 +237,23 @@ impl<'e> Simulation<'e> {
             }
             goes_on &= self.settle(CALM, limit)?;
         }
+        Ok(())
+    }
+
+    fn upgrade_control_plane(
+        &mut self,
+        change: &PlannedChange,
+        release: KubernetesVersion,
+        limit: Time,
+    ) -> Result<(), NoAnswer> {
+        self.run.simulator.engine.actors.install(release);
+        for programs in upgrade::control_plane_turns(&self.run.experiment.plan) {
+            let now = self.run.now();
+            self.run.simulator.engine.plan_fault(upgrade::restart(&change.description, programs, now));
+            self.run_until((now + upgrade::DOWNTIME + upgrade::PAUSE).min(limit))?;
+        }
+        self.run.last_motion = self.run.now();
+        self.run.last_effect = self.run.now();
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 //! code. `UPDATE_GOLDENS=1` rewrites these pages.
 
 mod fields;
+mod releases;
 mod subcommands;
 
 use std::collections::BTreeMap;

@@ -1,16 +1,15 @@
-//! Manifests are accepted, and get their defaults, as on kube-apiserver 1.34.3.
-//! `tests/upstream-types/examples.py` records its answers, and `SIM_EXAMPLES` names another
+//! Manifests are accepted, and get their defaults, as on real API servers.
+//! `tests/upstream-types/examples.py` records their answers, and `SIM_EXAMPLES` names another
 //! recording. `tests/serve/example-differences.txt` has each accepted difference with its reason.
-#![expect(clippy::disallowed_methods, reason = "a variable names the recording")]
 
 use std::collections::BTreeSet;
-use std::io::{BufRead, BufReader};
 
 use clustersim_objects::print::look::Look;
 use clustersim_test_support::upstream_cases::exceptions;
 use serde_json::{Value, json};
 
 use super::Server;
+use super::recordings::Recording;
 
 /// Adds the path and both values of each field that differs.
 fn compare(real: &Value, ours: &Value, path: &str, found: &mut Vec<String>) {
@@ -34,16 +33,19 @@ fn compare(real: &Value, ours: &Value, path: &str, found: &mut Vec<String>) {
 
 #[test]
 fn manifests_get_the_acceptance_and_the_defaults_of_a_real_server() {
-    let file = std::env::var("SIM_EXAMPLES").unwrap_or_else(|_| "tests/serve/examples.jsonl.gz".to_owned());
-    let lines = BufReader::new(flate2::read::GzDecoder::new(std::fs::File::open(file).unwrap())).lines();
+    let wrong = String::from_iter(Recording::all("defaults", "SIM_EXAMPLES").iter().map(differences));
+    assert!(wrong.is_empty(), "{wrong}");
+}
+
+fn differences(recording: &Recording) -> String {
     let known = exceptions("tests/serve/example-differences.txt".as_ref());
-    let server = Server::start(&["--paused"]);
+    let server = recording.server(&[]);
     // The real server has no add-ons.
     server.send("DELETE /apis/storage.k8s.io/v1/storageclasses/standard", &Value::Null);
     let mut client = server.client();
     let mut accepted = 0;
     let mut wrong = String::new();
-    for case in lines.map(|line| line.unwrap().parse::<Value>().unwrap()) {
+    for case in &recording.cases {
         let headers = [("Content-Type", "application/json")];
         let answer = client.request("POST", case.text("path"), &headers, case["body"].to_string().as_bytes()).unwrap();
         let kind = case.text("body.kind");
@@ -56,13 +58,14 @@ fn manifests_get_the_acceptance_and_the_defaults_of_a_real_server() {
         }
         accepted += u32::from(answer.code == 201);
         for difference in found {
-            let difference = format!("{}: {difference}", case.text("source"));
+            let difference = format!("{} {}: {difference}", recording.release, case.text("source"));
             if !known.keys().any(|pattern| clustersim_base::text::fits(&format!("*{pattern}*"), &difference)) {
                 wrong += &format!("{difference}\n");
             }
         }
     }
-    assert!(accepted > 10 && wrong.is_empty(), "{wrong}");
+    assert!(accepted > 10, "{wrong}");
+    wrong
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod page;
 mod pods;
 mod policies;
 pub mod programs;
+mod recordings;
 mod refusals;
 mod rest;
 mod roles;

@@ -218,7 +218,7 @@ fn an_application_gives_the_manifests_of_helm_template() {
             "template . --name-template {} --namespace {} --kube-version {}",
             or("releaseName", "blog"),
             or("namespace", "blog"),
-            or("kubeVersion", "1.34.0")
+            or("kubeVersion", "1.36.2")
         );
         for (field, flag) in [("apiVersions", "--api-versions"), ("valueFiles", "--values")] {
             call.extend(helm.list(field).iter().map(|it| format!(" {flag} {}", it.text(""))));

@@ -21,7 +21,7 @@ use serde_json::{Map, Value};
 use self::document::{Difference, compare};
 use self::managers::Entry;
 use self::set::Set;
-use self::shape::Shape;
+use self::shape::{Form, Shape};
 use crate::Schema;
 
 /// The annotation in which `kubectl apply` keeps the manifest.
@@ -89,6 +89,41 @@ pub fn update(request: &Request, live: Option<&Value>, new: &mut Value) {
         Some(_) => {}
     }
     managers::write(new, entries);
+}
+
+/// Merges the apply configuration of a MutatingAdmissionPolicy into a document. It has no manager,
+/// and can't replace an atomic value, which would remove what others have put there.
+pub fn mutate(schema: &Schema, document: &mut Value, config: &Value) -> Result<(), String> {
+    let shape = Shape::of(schema);
+    let mut errors = Vec::new();
+    shape.check(config, "", &mut errors);
+    if !errors.is_empty() {
+        return Err(format!("failed to convert patch object to typed object: {}", errors.join(", ")));
+    }
+    find_atomics(shape, config, "", &mut errors);
+    if !errors.is_empty() {
+        let paths = errors.join(", ");
+        return Err(format!("invalid ApplyConfiguration: may not mutate atomic arrays, maps or structs: {paths}"));
+    }
+    document::merge(shape, document, config);
+    Ok(())
+}
+
+fn find_atomics(shape: Shape, value: &Value, path: &str, found: &mut Vec<String>) {
+    match (shape.form(value), value) {
+        (Form::Whole, Value::Array(_) | Value::Object(_)) => found.push(path.to_owned()),
+        (Form::Fields, Value::Object(fields)) => {
+            for (name, value) in fields {
+                find_atomics(shape.field(name), value, &format!("{path}.{name}"), found);
+            }
+        }
+        (Form::Elements, Value::Array(elements)) => {
+            for (number, element) in elements.iter().enumerate() {
+                find_atomics(shape.element(), element, &format!("{path}[{number}]"), found);
+            }
+        }
+        (Form::Whole | Form::Fields | Form::Elements, _) => {}
+    }
 }
 
 /// Returns the object after an apply of `config`, with its `managedFields` but without new

@@ -1,6 +1,7 @@
 //! Checks the schema itself: the keywords that definitions may use, the rules of structural
 //! schemas, and the defaults.
 
+use clustersim_base::KubernetesVersion;
 use clustersim_base::{Order, SortedSet};
 use serde_json::Value;
 
@@ -335,7 +336,7 @@ impl Review {
                 self.reject(schema, path, "default", "must not have unknown fields");
             }
             set_defaults(schema, &mut value);
-            let found = validate(schema, "", &value, None).into_iter();
+            let found = validate(schema, "", &value, None, KubernetesVersion::OLDEST).into_iter();
             self.violations.extend(found.map(|violation| violation.below(&format!("{path}.default"))));
         }
         parts(schema, path).iter().for_each(|(part, at, _)| self.defaults(part, at, false));

@@ -1,6 +1,6 @@
 //! Checks the values of a document against its schema.
 
-use clustersim_base::{SortedMap, SortedSet};
+use clustersim_base::{KubernetesVersion, ReleaseRule, SortedMap, SortedSet};
 use regex_lite::Regex;
 use serde_json::{Map, Value};
 
@@ -17,8 +17,14 @@ const STEPS_MAX: usize = 20_000_000;
 ///
 /// `old` is the stored version of the value. As upstream, a part that an update doesn't change may
 /// stay invalid (KEP-4008, validation ratcheting).
-pub fn validate(schema: &Value, path: &str, value: &Value, old: Option<&Value>) -> Vec<Violation> {
-    let mut check = Check { found: Vec::new(), of_lists: Vec::new(), patterns: SortedMap::new(), steps: 0 };
+pub fn validate(
+    schema: &Value,
+    path: &str,
+    value: &Value,
+    old: Option<&Value>,
+    release: KubernetesVersion,
+) -> Vec<Violation> {
+    let mut check = Check { release, found: Vec::new(), of_lists: Vec::new(), patterns: SortedMap::new(), steps: 0 };
     check.value(schema, path, value, old);
     check.found.append(&mut check.of_lists);
     if check.steps > STEPS_MAX {
@@ -32,6 +38,7 @@ pub fn validate(schema: &Value, path: &str, value: &Value, old: Option<&Value>) 
 }
 
 struct Check<'s> {
+    release: KubernetesVersion,
     found: Vec<Violation>,
     /// Violations of `x-kubernetes-list-type`, which come after all others.
     of_lists: Vec<Violation>,
@@ -161,6 +168,17 @@ impl<'s> Check<'s> {
 
     fn number(&mut self, schema: &Value, path: &str, value: &Value) {
         let number = value.as_f64().unwrap_or_default();
+        let format = schema["format"].as_str().unwrap_or_default();
+        let exceeds_format = match (schema["type"].as_str(), format) {
+            (Some("integer"), "int32") => !(f64::from(i32::MIN)..=f64::from(i32::MAX)).contains(&number),
+            (Some("number"), "float") => (number as f32).is_infinite(),
+            _ => false,
+        };
+        if exceeds_format && self.release.has(ReleaseRule::NumberFormatRanges) {
+            let kind = schema["type"].as_str().unwrap_or_default();
+            let why = format!("Checked value must be of type {kind} with format {format} in {path}");
+            self.found.invalid(NO_FIELD, "", &why);
+        }
         let shown = |bound: f64| if value.is_i64() { bound.to_string() } else { go_float(bound) };
         if let Some(factor) = schema["multipleOf"].as_f64().filter(|factor| *factor > 0.0) {
             let is_multiple = match value.as_i64() {

@@ -1,5 +1,6 @@
 //! The schemas of an OpenAPI v3 document.
 
+use clustersim_base::KubernetesVersion;
 use serde_json::{Map, Value, json};
 
 use super::{KIND, Served, group_and_version, kind_of};
@@ -16,6 +17,7 @@ const HEADER: [&str; 3] = ["apiVersion", "kind", "metadata"];
 /// Each method adds a schema with all that it refers to, and returns a reference to it.
 #[derive(Default)]
 pub(super) struct Components {
+    pub release: KubernetesVersion,
     pub schemas: Map<String, Value>,
 }
 
@@ -24,7 +26,7 @@ impl Components {
     pub fn kind(&mut self, api_version: &str, resource: &Served<'_>) -> Option<Value> {
         match resource.custom {
             Some(schema) => Some(self.custom(api_version, resource.kind, schema)),
-            None => Type::of_kind(api_version, resource.kind).map(|of| self.of_type(of)),
+            None => Type::of_kind_in(self.release, api_version, resource.kind).map(|of| self.of_type(of)),
         }
     }
 
@@ -50,7 +52,7 @@ impl Components {
 
     /// A type of `meta/v1`.
     pub fn meta(&mut self, name: &'static str) -> Value {
-        match Type::find("meta/v1", name) {
+        match Type::find_in(self.release, "meta/v1", name) {
             Some(of) => self.of_type(of),
             None => self.leaf(name),
         }
@@ -123,9 +125,9 @@ impl Components {
     fn shape(&mut self, shape: Shape, allowed: Option<&str>) -> Value {
         match (shape, allowed) {
             (Shape::Struct(id), _) => self.of_type(id.get()),
-            (Shape::List(inner), _) => json!({"type": "array", "items": self.shape(Shape::parse(inner), allowed)}),
+            (Shape::List(inner), _) => json!({"type": "array", "items": self.shape(inner.shape(), allowed)}),
             (Shape::Map(inner), _) => {
-                json!({"type": "object", "additionalProperties": self.shape(Shape::parse(inner), allowed)})
+                json!({"type": "object", "additionalProperties": self.shape(inner.shape(), allowed)})
             }
             (Shape::Leaf(name), None) => self.leaf(name),
             (Shape::Leaf(_), Some(allowed)) => {

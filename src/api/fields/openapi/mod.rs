@@ -5,6 +5,7 @@ mod components;
 mod paths;
 pub mod v2;
 
+use clustersim_base::KubernetesVersion;
 use serde_json::{Map, Value, json};
 
 use self::components::Components;
@@ -36,19 +37,20 @@ pub fn index(api_versions: &[&str]) -> Value {
 }
 
 /// The OpenAPI v3 document of one API version.
-pub fn document(api_version: &str, resources: &[Served<'_>]) -> Value {
-    let (mut components, mut paths) = (Components::default(), Map::new());
+pub fn document(release: KubernetesVersion, api_version: &str, resources: &[Served<'_>]) -> Value {
+    let mut components = Components { release, ..Components::default() };
+    let mut paths = Map::new();
     for resource in resources {
         paths::add(&mut paths, &mut components, api_version, resource);
     }
-    let mut document = json!({"openapi": "3.0.0", "info": info()});
+    let mut document = json!({"openapi": "3.0.0", "info": info(release)});
     document["paths"] = paths.into();
     document["components"]["schemas"] = components.schemas.into();
     document
 }
 
-fn info() -> Value {
-    json!({"title": "Kubernetes", "version": "1.34"})
+fn info(release: KubernetesVersion) -> Value {
+    json!({"title": "Kubernetes", "version": release.name()})
 }
 
 /// `api/v1` or `apis/apps/v1`.

@@ -26,7 +26,7 @@ pub(super) fn add(paths: &mut Map<String, Value>, all: &mut Components, api_vers
             let schema = match below.name {
                 "log" => json!({"type": "string"}),
                 _ if (below.api_version, below.kind) == (api_version, resource.kind) => own.schema.clone(),
-                _ => all.of_type(Type::of_kind(below.api_version, below.kind)?),
+                _ => all.of_type(Type::of_kind_in(all.release, below.api_version, below.kind)?),
             };
             Some((below, Target { api_version: below.api_version, kind: below.kind, schema }))
         })

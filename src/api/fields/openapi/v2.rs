@@ -1,6 +1,7 @@
 //! The answer to `/openapi/v2`: the definitions of all kinds, without paths. kubectl and
 //! Helm read it to validate a `List`, and an object whose kind OpenAPI v3 lacks.
 
+use clustersim_base::KubernetesVersion;
 use serde_json::{Map, Value, json};
 
 use super::components::{Components, PREFIX};
@@ -10,9 +11,10 @@ use crate::table;
 const PRESERVE: &str = "x-kubernetes-preserve-unknown-fields";
 
 /// `custom` has the served versions of the custom resources, each with its `apiVersion`.
-pub fn document(custom: &[(&str, Served<'_>)]) -> Value {
-    let (mut components, mut free) = (Components::default(), Vec::new());
-    for of in table::all().iter().filter(|of| of.api_version().is_some()) {
+pub fn document(release: KubernetesVersion, custom: &[(&str, Served<'_>)]) -> Value {
+    let mut components = Components { release, ..Components::default() };
+    let mut free = Vec::new();
+    for of in table::types(release).iter().filter(|of| of.api_version().is_some()) {
         components.of_type(of);
     }
     components.schemas.values_mut().for_each(without_choices);
@@ -27,7 +29,7 @@ pub fn document(custom: &[(&str, Served<'_>)]) -> Value {
         components.schemas[&name] = json!({"type": "object", KIND: components.schemas[&name][KIND]});
     }
     components.schemas.values_mut().for_each(convert);
-    let mut document = json!({"swagger": "2.0", "info": super::info(), "paths": {}});
+    let mut document = json!({"swagger": "2.0", "info": super::info(release), "paths": {}});
     document["definitions"] = components.schemas.into();
     document
 }

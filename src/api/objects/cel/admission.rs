@@ -1,4 +1,4 @@
-//! Compiles and checks the expressions of ValidatingAdmissionPolicies and the match conditions of
+//! Compiles and checks the expressions of admission policies and the match conditions of
 //! webhooks (k/k `pkg/apis/admissionregistration/validation`).
 
 use std::sync::{Arc, LazyLock};
@@ -49,7 +49,7 @@ impl Program {
         let why = self.compiled.as_ref().err()?.lines().next().unwrap_or_default();
         Some(match self.source == REDACTED {
             true => "the import has removed its expressions".to_owned(),
-            false => format!("an expression is not valid in Kubernetes 1.34 ({why})"),
+            false => format!("an expression is not valid ({why})"),
         })
     }
 
@@ -62,7 +62,12 @@ impl Program {
 
     /// The result of a condition. An error names the expression.
     pub fn test(&self, machine: &mut Machine) -> Evaluated<bool> {
-        self.run(machine).map(|result| matches!(result, Val::Bool(true))).map_err(|fault| match fault {
+        self.value(machine).map(|result| matches!(result, Val::Bool(true)))
+    }
+
+    /// Like [`Program::run`], but an error names the expression.
+    pub fn value(&self, machine: &mut Machine) -> Evaluated {
+        self.run(machine).map_err(|fault| match fault {
             Fault::Error(_) | Fault::TooCostly => {
                 Fault::Error(format!("expression '{}' resulted in error: {fault}", self.source))
             }
@@ -113,6 +118,40 @@ pub fn conditions(written: &[Value], has_params: bool) -> Vec<Program> {
     written.iter().map(|it| Program::new(it.text("expression"), &variables, Some(BOOL)).0).collect()
 }
 
+/// What the expression of a mutation returns.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum PatchType {
+    /// An `Object{...}` that is merged into the object.
+    ApplyConfiguration,
+    /// A list of `JSONPatch{...}`.
+    JsonPatch,
+}
+
+impl PatchType {
+    fn field(self) -> &'static str {
+        match self {
+            PatchType::ApplyConfiguration => "applyConfiguration.expression",
+            PatchType::JsonPatch => "jsonPatch.expression",
+        }
+    }
+}
+
+/// The structs that a mutating policy can build. The fields of an `Object` are checked when it is
+/// merged.
+const STRUCTS: [(&str, Type); 2] = [("Object{}", Type::Free), ("JSONPatch{}", Type::Named("JSONPatch"))];
+
+fn mutation(written: &Value, declared: &[(&str, Type)]) -> (PatchType, Program) {
+    if written["patchType"] != "JSONPatch" {
+        let source = written.text(PatchType::ApplyConfiguration.field());
+        return (PatchType::ApplyConfiguration, Program::new(source, declared, Some(Type::Named("Object"))).0);
+    }
+    let source = written.text(PatchType::JsonPatch.field());
+    let (program, of) = Program::new(source, declared, None);
+    let is_empty = of == Type::Of("list", Type::Free.into());
+    let wanted = Type::parse("list<JSONPatch>");
+    (PatchType::JsonPatch, if is_empty { program } else { Program::new(source, declared, Some(wanted)).0 })
+}
+
 /// The expressions of a policy.
 #[derive(Clone, Debug)]
 pub struct Programs {
@@ -121,6 +160,7 @@ pub struct Programs {
     /// Each with its `messageExpression`.
     pub validations: Vec<(Program, Option<Program>)>,
     pub annotations: Vec<Program>,
+    pub mutations: Vec<(PatchType, Program)>,
 }
 
 impl Programs {
@@ -130,6 +170,9 @@ impl Programs {
     pub fn of(spec: &Value) -> Programs {
         let mut declared = VARIABLES.to_vec();
         declared.extend(spec.has("paramKind").then_some(("params", Type::Dyn)));
+        if spec.has("mutations") {
+            declared.extend(STRUCTS);
+        }
         let (mut variables, mut types, plain) = (Vec::new(), Vec::new(), declared.len());
         for variable in spec.list("variables").iter().take(Programs::VARIABLES_MAX) {
             declared.truncate(plain);
@@ -153,15 +196,18 @@ impl Programs {
             variables,
             validations: spec.list("validations").iter().map(validation).collect(),
             annotations: spec.list("auditAnnotations").iter().map(annotation).collect(),
+            mutations: spec.list("mutations").iter().map(|it| mutation(it, &declared)).collect(),
         }
     }
 }
 
 /// The rules of a policy, a binding or a webhook configuration that concern expressions.
 pub(crate) fn review(object: &mut Check) {
-    match object.kind.name() {
-        "ValidatingAdmissionPolicy" => object.each("spec", review_policy),
-        "ValidatingAdmissionPolicyBinding" => object.each("spec", review_binding),
+    match object.write.kind.name() {
+        "ValidatingAdmissionPolicy" => object.each("spec", review_validating_policy),
+        "ValidatingAdmissionPolicyBinding" => object.each("spec", review_validating_binding),
+        "MutatingAdmissionPolicy" => object.each("spec", review_mutating_policy),
+        "MutatingAdmissionPolicyBinding" => object.each("spec", review_binding),
         _ => object.each("webhooks[]", |webhook| {
             let programs = conditions(webhook.value.list("matchConditions"), false);
             review_conditions(webhook, &programs);
@@ -179,7 +225,7 @@ fn review_conditions(owner: &mut Check, programs: &[Program]) {
     owner.unique("matchConditions", &["name"]);
 }
 
-fn review_policy(spec: &mut Check) {
+fn review_policy(spec: &mut Check) -> Programs {
     let programs = Programs::of(spec.value);
     spec.require("paramKind.apiVersion|kind");
     spec.require("matchConstraints.resourceRules");
@@ -196,6 +242,17 @@ fn review_policy(spec: &mut Check) {
     for (nth, (_, program)) in programs.variables.iter().enumerate() {
         program.check(spec, &format!("variables[{nth}].expression"));
     }
+    programs
+}
+
+fn review_mutating_policy(spec: &mut Check) {
+    for (nth, (patch_type, program)) in review_policy(spec).mutations.iter().enumerate() {
+        program.check(spec, &format!("mutations[{nth}].{}", patch_type.field()));
+    }
+}
+
+fn review_validating_policy(spec: &mut Check) {
+    let programs = review_policy(spec);
     for field in ["validations", "auditAnnotations"] {
         let is_idle = programs.validations.is_empty() && programs.annotations.is_empty();
         spec.require_if(is_idle, field, "validations or auditAnnotations must contain at least one item");
@@ -222,6 +279,10 @@ fn review_binding(spec: &mut Check) {
         }
         reference.require("parameterNotFoundAction");
     });
+}
+
+fn review_validating_binding(spec: &mut Check) {
+    review_binding(spec);
     let (field, actions) = ("validationActions", spec.value.list("validationActions"));
     spec.require_if(actions.is_empty(), field, "at least one validation action is required");
     spec.unique(field, &[""]);

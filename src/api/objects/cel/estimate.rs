@@ -212,7 +212,7 @@ impl<'a> Estimator<'a> {
             Op::Has(_) | Op::Logic(_) | Op::Loop(..) => costing(ZERO),
             Op::IfPresent => Estimate { cost: ZERO, ..parts[0] },
             Op::List => literal(NEW_LIST, parts.iter().map(Estimate::most).collect()),
-            Op::Map => literal(NEW_MAP, parts.iter().skip(1).step_by(2).map(Estimate::most).collect()),
+            Op::Map | Op::Struct(_) => literal(NEW_MAP, parts.iter().skip(1).step_by(2).map(Estimate::most).collect()),
             Op::Choice => Estimate {
                 least: parts[1].least.min(parts[2].least),
                 element: largest_element(&parts[1], &parts[2]),

@@ -61,7 +61,9 @@ pub(super) fn call(machine: &mut Machine, name: &str, args: &[Val]) -> Evaluated
         (_, [Timestamp(nanos)]) => calendar(name, *nanos, "UTC")?,
         (_, [Timestamp(nanos), Str(zone)]) => calendar(name, *nanos, zone)?,
         (_, [List(list), more @ ..]) => of_list(machine, name, &list.items, more)?,
-        (_, [Str(text), more @ ..]) if name.starts_with('.') || ["matches", "strings.quote"].contains(&name) => {
+        (_, [Str(text), more @ ..])
+            if name.starts_with('.') || ["matches", "strings.quote", "jsonpatch.escapeKey"].contains(&name) =>
+        {
             of_text(machine, name, text, more)?
         }
         _ => kubernetes::call(machine, name, args)?,
@@ -387,6 +389,7 @@ fn of_text(machine: &mut Machine, name: &str, text: &str, more: &[Val]) -> Evalu
         (".lowerAscii", []) => Str(text.to_ascii_lowercase().into()),
         (".upperAscii", []) => Str(text.to_ascii_uppercase().into()),
         (".trim", []) => Val::text(text.trim()),
+        ("jsonpatch.escapeKey", []) => Str(text.replace('~', "~0").replace('/', "~1").into()),
         ("strings.quote", []) => Str(Value::from(text).to_string().into()),
         (".charAt", [Int(at)]) => Str(text[offset(*at)?..].chars().take(1).collect::<String>().into()),
         (".substring", [Int(from)]) => Val::text(&text[offset(*from)?..]),

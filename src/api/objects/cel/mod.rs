@@ -1,4 +1,4 @@
-//! The Common Expression Language with the libraries of Kubernetes 1.34.
+//! The Common Expression Language with the libraries of Kubernetes.
 //!
 //! `syntax` parses an expression, `types` checks it against the signatures in `functions.txt`, and
 //! a [`Machine`] evaluates it with the functions of `library` and `kubernetes`. [`rules`] applies

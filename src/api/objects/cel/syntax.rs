@@ -33,6 +33,9 @@ pub(super) enum Op {
     List,
     /// Keys and values alternate.
     Map,
+    /// `Object.spec{...}` or `JSONPatch{...}`, with the first part of the type's name. The names
+    /// and the values of its fields alternate.
+    Struct(Name),
     /// The mark `?` of an element or an entry, which is left out if it has no value.
     IfPresent,
     /// `||` or `&&` of any number of terms, with the value that decides it.
@@ -274,6 +277,9 @@ impl<'s> Parser<'s> {
         }
         self.eat(".");
         let name = self.name(OPERAND)?;
+        if self.eat_rest_of_type() {
+            return node(at, Op::Struct(name), self.fields()?);
+        }
         let call = self.at;
         if !self.eat("(") {
             return node(at, Op::Ident(name), Vec::new());
@@ -286,6 +292,35 @@ impl<'s> Parser<'s> {
             Expr { op: Op::Select(field), args, .. } => node(call, Op::Has(field), args),
             other => Err(Mistake(other.at, "invalid argument to has() macro".to_owned())),
         }
+    }
+
+    /// Passes `.spec.containers{` after the first name of a type, if the brace is there.
+    fn eat_rest_of_type(&mut self) -> bool {
+        let start = self.at;
+        while self.eat(".") && self.name("IDENTIFIER").is_ok() {}
+        let is_type = self.eat("{");
+        if !is_type {
+            self.at = start;
+        }
+        is_type
+    }
+
+    /// The fields of a struct, after its opening brace.
+    fn fields(&mut self) -> Parsed<Vec<Expr>> {
+        let mut fields = Vec::new();
+        while !self.eat("}") {
+            let at = self.at;
+            let is_optional = self.eat("?");
+            let name = super::value::unescaped(&self.name("IDENTIFIER")?);
+            fields.push(node(at, Op::Literal(Val::text(&name)), Vec::new())?);
+            self.expect(":")?;
+            let value = self.expression()?;
+            fields.push(if is_optional { node(at, Op::IfPresent, vec![value])? } else { value });
+            if !self.rest().starts_with('}') && !self.eat(",") {
+                return Err(self.mismatch("{'}', ','}"));
+            }
+        }
+        Ok(fields)
     }
 
     fn is_at_number(&self) -> bool {

@@ -213,7 +213,7 @@ impl Parts {
 }
 
 struct Scope {
-    /// A later variable hides an earlier one.
+    /// A later variable hides an earlier one. A name such as `Object{}` declares a struct.
     variables: Vec<(Name, Type)>,
     parts: Parts,
 }
@@ -256,6 +256,16 @@ impl Scope {
                 let values = self.common(&mut args.iter().skip(1).step_by(2))?;
                 if keys == STRING { Type::Of("map", values.into()) } else { Type::Free }
             }
+            Op::Struct(name) => {
+                let constructor = format!("{name}{{}}");
+                let Some((_, of)) = self.variables.iter().find(|(known, _)| *known == *constructor).cloned() else {
+                    return Err(undeclared(*at, name));
+                };
+                for part in args {
+                    self.type_of(part)?;
+                }
+                of
+            }
             Op::IfPresent => self.type_of(&args[0])?.unwrapped(),
             Op::Logic(_) => args.iter().try_for_each(|term| self.condition(term)).map(|()| BOOL)?,
             Op::Choice => self.call(*at, "_?_:_", args)?,
@@ -280,6 +290,10 @@ impl Scope {
     }
 
     fn call(&mut self, at: usize, name: &str, args: &[Expr]) -> Checked {
+        // Only a mutating policy has this library.
+        if name == "jsonpatch.escapeKey" && self.variables.iter().all(|(known, _)| *known != *"JSONPatch{}") {
+            return Err(undeclared(at.saturating_sub(name.len()), "jsonpatch"));
+        }
         let mut given = Vec::new();
         for argument in args {
             given.push(match argument.op {

@@ -87,6 +87,29 @@ impl Val {
         Val::Optional(value.map(Arc::new))
     }
 
+    /// The value as a part of a document. An error if JSON has no such value.
+    pub fn to_json(&self) -> Evaluated<Value> {
+        Ok(match self.known()? {
+            Val::Null => Value::Null,
+            Val::Bool(flag) => (*flag).into(),
+            Val::Int(number) => (*number).into(),
+            Val::Uint(number) => (*number).into(),
+            Val::Double(number) => (*number).into(),
+            Val::Str(text) => text.as_str().into(),
+            Val::Bytes(bytes) => BASE64_STANDARD.encode(bytes).into(),
+            Val::List(list) => list.items.iter().map(Val::to_json).collect::<Evaluated<_>>()?,
+            Val::Map(map) => {
+                let mut fields = serde_json::Map::new();
+                for (key, value) in &map.entries {
+                    let Val::Str(key) = key else { return error("the keys of a map in an object must be strings") };
+                    fields.insert(key.to_string(), value.to_json()?);
+                }
+                fields.into()
+            }
+            other => return error(format!("a value of the type {} cannot be in an object", other.type_name())),
+        })
+    }
+
     pub fn from_json(value: &Value) -> Val {
         Val::with_schema(value, &Value::Null)
     }

@@ -3,7 +3,7 @@
 
 use std::ops::{Deref, RangeInclusive};
 
-use clustersim_base::SortedSet;
+use clustersim_base::{KubernetesVersion, ReleaseRule, SortedSet};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -11,20 +11,30 @@ use super::paths::{each, join};
 use crate::imported::may_equal;
 use crate::print::look::Look;
 use crate::validation::{IMMUTABLE, PORT_RANGE, Violation, Violations, label_value, port_name, qualified_name};
-use crate::{Kind, Requirement};
+use crate::{Edition, Kind, Requirement};
 
 /// A value of a document that is being checked. All paths are relative to it. Parameters named
 /// `paths` have the syntax of [`paths`](super::paths), and a rule passes where there is no value.
 pub struct Check<'a> {
-    pub kind: Kind,
-    /// The version in which the document was written.
-    pub api_version: &'a str,
+    pub write: Write<'a>,
     pub value: &'a Value,
     /// In an update, the old document. Only the root has it.
     pub old: Option<&'a Value>,
     pub(super) path: &'a str,
     pub found: &'a mut Vec<Violation>,
     pub warnings: &'a mut Vec<String>,
+}
+
+/// What all checks of one document share.
+#[derive(Clone, Copy)]
+pub struct Write<'a> {
+    pub kind: Kind,
+    /// The version in which the document was written.
+    pub api_version: &'a str,
+    pub release: KubernetesVersion,
+    pub edition: Edition,
+    /// In an update, the whole old document.
+    pub stored: Option<&'a Value>,
 }
 
 impl Deref for Check<'_> {
@@ -41,11 +51,16 @@ impl Check<'_> {
         join(self.path, field)
     }
 
+    /// Whether the server has a rule of a later release.
+    pub fn follows(&self, rule: ReleaseRule) -> bool {
+        self.write.release.has(rule)
+    }
+
     /// Applies a rule to each value at the paths.
     pub fn each(&mut self, paths: &str, rule: impl Fn(&mut Check)) {
-        let Check { kind, api_version, .. } = *self;
+        let write = self.write;
         each(self.value, self.path, paths, &mut |path, value| {
-            rule(&mut Check { kind, api_version, value, old: None, path, found: self.found, warnings: self.warnings });
+            rule(&mut Check { write, value, old: None, path, found: self.found, warnings: self.warnings });
         });
     }
 
@@ -171,7 +186,7 @@ impl Check<'_> {
             let is_known = name.contains('/') || ["kubernetes", "orphan", "foregroundDeletion"].contains(&name);
             if let Some(why) = qualified_name(name) {
                 self.found.invalid(path, name, &why);
-            } else if !is_known && !self.kind.is_custom() {
+            } else if !is_known && !self.write.kind.is_custom() {
                 let why = "name is neither a standard finalizer name nor is it fully qualified";
                 self.found.invalid(format!("{path}[{number}]"), name, why);
             }
@@ -184,8 +199,8 @@ impl Check<'_> {
     pub(super) fn workload(&mut self) {
         self.label_selector("spec.selector");
         let is_empty = self.at("spec.selector").as_object().is_some_and(|fields| fields.is_empty());
-        let why = format!("empty selector is invalid for {}", self.kind.name().to_lowercase());
-        self.refuse_if(is_empty && self.kind.always_restarts(), "spec.selector", &why);
+        let why = format!("empty selector is invalid for {}", self.write.kind.name().to_lowercase());
+        self.refuse_if(is_empty && self.write.kind.always_restarts(), "spec.selector", &why);
         let most = self.int("status.replicas");
         let counts = "status.updatedReplicas|readyReplicas|availableReplicas";
         self.range(counts, i64::MIN..=most, "cannot be greater than status.replicas");

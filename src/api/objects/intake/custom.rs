@@ -13,15 +13,20 @@ use crate::validation::{Violations, path_segment};
 /// is checked against that part of the schema only.
 pub(super) fn check(check: &mut Check, version: &Value, is_of_status: bool) {
     let (schema, new, old) = (open_api(version), check.value, check.old);
+    let write = check.write;
     if !is_of_status {
-        check.found.extend(custom::validate(schema, "", new, old));
-        let Check { kind, api_version, .. } = *check;
+        check.found.extend(custom::validate(schema, "", new, old, write.release));
         custom::for_each_embedded(schema, "", &mut new.clone(), &mut |path, value| {
-            embedded(&mut Check { kind, api_version, value, old, path, found: check.found, warnings: check.warnings });
+            embedded(&mut Check { write, value, old, path, found: check.found, warnings: check.warnings });
         });
     } else if let Some(status) = new.get("status") {
-        let found =
-            custom::validate(&schema["properties"]["status"], "", status, old.and_then(|old| old.get("status")));
+        let found = custom::validate(
+            &schema["properties"]["status"],
+            "",
+            status,
+            old.and_then(|old| old.get("status")),
+            write.release,
+        );
         check.found.extend(found.into_iter().map(|violation| violation.below("status")));
     }
     let scale = version.at("subresources.scale");

@@ -13,21 +13,27 @@
 //! [`Intake::accept`] takes all three steps. The API server takes them one by one, because
 //! admission comes before the last.
 //!
+//! Releases differ mostly in steps 1 and 2: in their fields, in the fields that a feature gate
+//! drops ([`gates`]), and in the rules that ask [`Check::follows`].
+//!
 //! A rule belongs to step 3 if simulated components rely on it. Only that step runs for their
 //! writes, which are typed already. The defaults and rules of step 2 concern fields that no
 //! component reads. A run therefore keeps a valid manifest as it was written, which keeps its size
 //! and template hash, and can also simulate an object that breaks only such rules.
 
+mod addresses;
 mod check;
 mod custom;
 mod form;
+pub mod gates;
 pub mod paths;
 mod status;
 mod strategy;
 mod values;
 
-pub use check::Check;
-use clustersim_base::Time;
+pub use addresses::{lenient_address, lenient_network};
+pub use check::{Check, Write};
+use clustersim_base::{KubernetesVersion, Time};
 use clustersim_fields::Schema;
 use clustersim_fields::check::{WrongType, prune};
 pub(crate) use form::drop_nulls;
@@ -54,6 +60,7 @@ const OF_SERVER: [&str; 6] =
 #[derive(Clone, Copy)]
 pub struct Intake<'a> {
     kind: Kind,
+    release: KubernetesVersion,
     /// For a custom resource: the element of `spec.versions` in its definition, if that is known.
     version: Option<&'a Value>,
     /// For an update: the stored object, and its document as clients see it.
@@ -86,11 +93,12 @@ impl<'a> Intake<'a> {
     /// The creation of an object. For a custom resource, `version` is the element of
     /// `spec.versions` that the document names. If it lists no fields, the simulator's own schema
     /// of the kind applies, if there is one.
-    pub fn new(kind: Kind, version: Option<&'a Value>) -> Intake<'a> {
+    pub fn new(kind: Kind, version: Option<&'a Value>, release: KubernetesVersion) -> Intake<'a> {
         let is_meant =
             |own: &&Value| version.is_some_and(|it| it["name"] == own["name"] && !open_api(it).has("properties"));
         Intake {
             kind,
+            release,
             version: (kind.strategy().versions)().iter().find(is_meant).or(version),
             old: None,
             is_of_status: false,
@@ -133,7 +141,7 @@ impl<'a> Intake<'a> {
     fn document_of(&self, object: &Object) -> Value {
         let mut document = object.to_json();
         self.version.inspect(|version| clustersim_fields::custom::set_defaults(open_api(version), &mut document));
-        complete(self.kind, &mut document);
+        complete(self.kind, self.release, &mut document);
         document
     }
 
@@ -143,7 +151,7 @@ impl<'a> Intake<'a> {
             let decoded = clustersim_fields::custom::decode(open_api(version), document);
             return decoded.map_err(|message| WrongType { path: String::new(), message });
         }
-        let schema = Schema::of_kind(document.text("apiVersion"), self.kind.name());
+        let schema = Schema::of_kind_in(self.release, document.text("apiVersion"), self.kind.name());
         schema.map_or(Ok(Vec::new()), |schema| prune(schema, document))
     }
 
@@ -152,11 +160,15 @@ impl<'a> Intake<'a> {
         let (kind, shown) = (self.kind, self.old.map(|(_, shown)| shown));
         let api_version = document.text("apiVersion").to_owned();
         if let Some(other) = kind.strategy().other_version.filter(|other| other.api_version == api_version) {
-            Schema::of_kind(other.api_version, kind.name()).inspect(|schema| normalize(schema, document));
+            Schema::of_kind_in(self.release, other.api_version, kind.name())
+                .inspect(|schema| normalize(schema, document));
             put(document, "apiVersion", kind.api_version().into());
             (other.to_stored)(document, shown.unwrap_or(&Value::Null));
         }
-        complete(kind, document);
+        if self.edition >= Edition::Fourth {
+            gates::drop_disabled(kind, self.release, document, shown);
+        }
+        complete(kind, self.release, document);
         drop_repeated_owners(document);
         let mut violations = keep_server_fields(part(document, "metadata"), shown);
         self.prepare(document, shown);
@@ -193,15 +205,7 @@ impl<'a> Intake<'a> {
             if kind == Kind::DEFINITION && is_structural && self.edition >= Edition::Third {
                 found = cel::rules::review(&value["spec"]);
             } else if kind.group() == "admissionregistration.k8s.io" {
-                cel::admission::review(&mut Check {
-                    kind,
-                    api_version,
-                    value,
-                    old: None,
-                    path: "",
-                    found: &mut found,
-                    warnings,
-                });
+                cel::admission::review(&mut self.root(api_version, value, None, &mut found, warnings));
             }
             found
         };
@@ -223,7 +227,7 @@ impl<'a> Intake<'a> {
             put(document, "status", status);
             return put(document, "metadata", metadata);
         }
-        let has_status = match stored_schema(self.kind).map(Schema::resolved) {
+        let has_status = match stored_schema(self.kind, self.release).map(Schema::resolved) {
             Some(Schema::Object(shape)) => shape.field("status").is_some(),
             _ => self.version.is_some_and(|version| version.has("subresources.status")),
         };
@@ -231,6 +235,19 @@ impl<'a> Intake<'a> {
             put(document, "status", shown.map(|shown| shown["status"].clone()).unwrap_or_default());
         }
         (strategy.prepare)(document, shown);
+    }
+
+    /// The check of a whole document.
+    fn root<'c>(
+        &self,
+        api_version: &'c str,
+        value: &'c Value,
+        old: Option<&'c Value>,
+        found: &'c mut Vec<Violation>,
+        warnings: &'c mut Vec<String>,
+    ) -> Check<'c> {
+        let write = Write { kind: self.kind, api_version, release: self.release, edition: self.edition, stored: old };
+        Check { write, value, old, path: "", found, warnings }
     }
 
     /// Finds the violations of `value` that are not `known`, and replaces the invalid values in
@@ -246,7 +263,7 @@ impl<'a> Intake<'a> {
         let (kind, strategy) = (self.kind, self.kind.strategy());
         let mut reading = Reading::default();
         let (found, warnings) = (&mut reading.violations, &mut reading.warnings);
-        let mut check = Check { kind, api_version, value, old, path: "", found, warnings };
+        let mut check = self.root(api_version, value, old, found, warnings);
         self.version.inspect(|version| custom::check(&mut check, version, self.is_of_status));
         (strategy.essentials)(&mut check);
         let is_read = !kind.is_custom() || !(strategy.versions)().is_empty();
@@ -263,21 +280,22 @@ impl<'a> Intake<'a> {
                 check.replica_counts();
             }
         }
-        stored_schema(kind).inspect(|schema| values::repair(schema, held, check.found));
+        stored_schema(kind, self.release).inspect(|schema| values::repair(schema, held, check.found));
         reading.violations.retain(|violation| !known.contains(violation));
         reading
     }
 }
 
 /// Gives a document of the stored version its normal form, and the defaults that objects lack.
-pub fn complete(kind: Kind, document: &mut Value) {
-    match stored_schema(kind) {
+pub fn complete(kind: Kind, release: KubernetesVersion, document: &mut Value) {
+    match stored_schema(kind, release) {
         Some(schema) => normalize(schema, document),
         None => normalize(&Schema::object_meta(), part(document, "metadata")),
     }
     set_defaults(document, kind.strategy().defaults);
     kind.template_path().inspect(|template| each_mut(document, &format!("{template}.spec"), &mut complete_spec));
     (kind.strategy().complete)(document);
+    (kind.strategy().complete_in)(release, document);
 }
 
 /// The violations of an object, followed by those of its document.
@@ -292,9 +310,9 @@ pub fn merged(mut of_object: Vec<Violation>, of_document: &[Violation]) -> Vec<V
     of_object
 }
 
-/// `None` for a custom kind.
-fn stored_schema(kind: Kind) -> Option<&'static Schema> {
-    Schema::of_kind(kind.api_version(), kind.name()).filter(|_| !kind.is_custom())
+/// `None` for a custom kind, and for one that the release lacks.
+fn stored_schema(kind: Kind, release: KubernetesVersion) -> Option<&'static Schema> {
+    Schema::of_kind_in(release, kind.api_version(), kind.name()).filter(|_| !kind.is_custom())
 }
 
 fn drop_repeated_owners(document: &mut Value) {

@@ -2,10 +2,10 @@
 
 use std::net::IpAddr;
 
-use super::Check;
+use super::{Check, lenient_address};
 use crate::Quantity;
 use crate::print::look::Look;
-use crate::validation::{NOT_NEGATIVE, Violations, dns_subdomain, ip_address, qualified_name};
+use crate::validation::{NOT_NEGATIVE, Violations, dns_subdomain, qualified_name};
 
 impl Check<'_> {
     pub(super) fn replica_counts(&mut self) {
@@ -43,9 +43,9 @@ impl Check<'_> {
 
     pub fn load_balancer(&mut self) {
         self.each("status.loadBalancer.ingress[]", |ingress| {
-            ingress.format("ip", ip_address);
+            ingress.addresses("ip");
             ingress.format("hostname", dns_subdomain);
-            let is_address = ip_address(ingress.text("hostname")).is_none();
+            let is_address = lenient_address(ingress.text("hostname")).is_some();
             ingress.refuse_if(is_address, "hostname", "must be a DNS name, not an IP address");
         });
     }
@@ -70,7 +70,7 @@ impl Check<'_> {
     /// An endpoint can't have an address that only its own machine or link reaches.
     pub fn routable(&mut self, paths: &str) {
         self.format(paths, |text| {
-            let why = match text.parse().ok()? {
+            let why = match lenient_address(text)?.to_canonical() {
                 IpAddr::V4(address) if address.is_link_local() => "in the link-local range (169.254.0.0/16, fe80::/10)",
                 IpAddr::V6(address) if address.is_unicast_link_local() => {
                     "in the link-local range (169.254.0.0/16, fe80::/10)"

@@ -1,5 +1,6 @@
 //! The steps of an [`Intake`](super::Intake) that differ by kind.
 
+use clustersim_base::KubernetesVersion;
 use serde_json::Value;
 
 use super::Check;
@@ -17,6 +18,8 @@ pub struct Strategy {
     pub defaults: &'static [(&'static str, &'static str)],
     /// Sets the defaults that depend on other fields.
     pub complete: fn(&mut Value),
+    /// Sets the defaults and the parts of the status that only some releases have.
+    pub complete_in: fn(KubernetesVersion, &mut Value),
     /// Sets and restores fields in a create, or in an update of the given old document.
     pub prepare: fn(&mut Value, Option<&Value>),
     /// The rules that components rely on when they read the document itself.
@@ -56,6 +59,7 @@ impl Strategy {
         name_rule: dns_subdomain,
         defaults: &[],
         complete: |_| {},
+        complete_in: |_, _| {},
         prepare: |_, _| {},
         essentials: |_| {},
         check: |_| {},

@@ -4,6 +4,7 @@
 use clustersim_fields::{Field, Schema};
 use serde_json::Value;
 
+use super::gates::is_disabled_value;
 use crate::Quantity;
 use crate::validation::{NOT_NEGATIVE, PORT_RANGE, Violation, Violations};
 
@@ -97,11 +98,13 @@ impl Walk {
             self.found.invalid(&self.path, text.as_str(), "not a valid selector operator");
             "Exists".clone_into(text);
         }
-        if field.go.choices.is_empty() || field.go.choices.contains(&text.as_str()) {
+        let listed = &field.go.choices;
+        if listed.is_empty() || (listed.contains(&text.as_str()) && !is_disabled_value(listed, text)) {
             return;
         }
-        let ordered = CHOICES.iter().find(|(name, all)| *name == field.name && all.len() == field.go.choices.len());
-        let choices = ordered.map_or(&field.go.choices[..], |(_, choices)| choices);
+        let enabled = Vec::from_iter(listed.iter().copied().filter(|choice| !is_disabled_value(listed, choice)));
+        let ordered = CHOICES.iter().find(|(name, all)| *name == field.name && all.len() == enabled.len());
+        let choices = ordered.map_or(&enabled[..], |(_, choices)| choices);
         // A real server accepts any text in most fields of a status.
         match (self.path.starts_with("status."), text.is_empty()) {
             (true, _) => {}

@@ -1,7 +1,7 @@
 //! Controller revisions: the pod templates that a StatefulSet or a DaemonSet has had. They allow
 //! several revisions to run side by side and make rollbacks possible.
 
-use clustersim_base::Name;
+use clustersim_base::{KubernetesVersion, Name};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -64,7 +64,7 @@ impl Resource for ControllerRevision {
     const PRINTER: Printer =
         Printer { columns: &["Name", "Controller", "Revision", "Age"], cells, describe: generic::any };
 
-    fn validate_update(&self, old: &ControllerRevision, found: &mut Vec<Violation>) {
+    fn validate_update(&self, old: &ControllerRevision, _release: KubernetesVersion, found: &mut Vec<Violation>) {
         if self.data != old.data {
             found.add(Flaw::Invalid, "data", "field is immutable");
         }

@@ -1,9 +1,11 @@
 //! CSIDrivers, which describe storage drivers (k8s.io/api `storage/v1`).
 
+use clustersim_base::ReleaseRule;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::intake::Strategy;
+use crate::intake::paths::set_defaults;
 use crate::meta::Meta;
 use crate::print::look::Look;
 use crate::print::{Printer, World, age, generic, name};
@@ -49,6 +51,11 @@ impl Resource for CsiDriver {
             ("spec.fsGroupPolicy", r#""ReadWriteOnceWithFSType""#),
             ("spec.volumeLifecycleModes", r#"["Persistent"]"#),
         ],
+        complete_in: |release, driver| {
+            if release.has(ReleaseRule::VolumeLimitScaling) {
+                set_defaults(driver, &[("spec.preventPodSchedulingIfMissing", "false")]);
+            }
+        },
         ..Strategy::PLAIN
     };
     const SERVED: Served = Served::WithManifests(&KINDS);

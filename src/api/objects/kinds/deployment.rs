@@ -105,7 +105,11 @@ impl Resource for Deployment {
         subresources: &["scale", "status"],
         in_all: true,
     };
-    const STRATEGY: Strategy = Strategy { kept_by_status: &["labels"], ..Strategy::PLAIN };
+    const STRATEGY: Strategy = Strategy {
+        kept_by_status: &["labels"],
+        complete_in: super::replica_set::show_terminating_replicas,
+        ..Strategy::PLAIN
+    };
     const SERVED: Served = Served::Always;
     const ONLY_FROM_USERS: bool = true;
     const PRINTER: Printer = Printer {

@@ -1,7 +1,7 @@
 //! EndpointSlices, which contain the addresses of a service's endpoints (k8s.io/api
 //! `discovery/v1`).
 
-use clustersim_base::Name;
+use clustersim_base::{KubernetesVersion, Name};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -83,8 +83,10 @@ impl Resource for EndpointSlice {
         defaults: &[("ports[].name", r#""""#), ("ports[].protocol", r#""TCP""#)],
         check: |slice| {
             if slice["addressType"] == "IPv4" {
+                slice.addresses("endpoints[].addresses[]");
                 slice.format("endpoints[].addresses[]", |text| {
-                    text.parse::<std::net::Ipv4Addr>().is_err().then(|| "must be an IPv4 address".to_owned())
+                    let is_of_version_6 = crate::intake::lenient_address(text)?.to_canonical().is_ipv6();
+                    is_of_version_6.then(|| "must be an IPv4 address".to_owned())
                 });
             }
         },
@@ -119,7 +121,7 @@ impl Resource for EndpointSlice {
         }
     }
 
-    fn validate_update(&self, old: &EndpointSlice, found: &mut Vec<Violation>) {
+    fn validate_update(&self, old: &EndpointSlice, _release: KubernetesVersion, found: &mut Vec<Violation>) {
         if old.address_type != self.address_type {
             found.invalid("addressType", &*self.address_type, "field is immutable");
         }

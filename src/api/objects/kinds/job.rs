@@ -5,7 +5,7 @@ mod print;
 mod status_rules;
 mod validation;
 
-use clustersim_base::{Name, Time};
+use clustersim_base::{KubernetesVersion, Name, Time};
 pub use policies::{
     ExitCodeOperator, FailureAction, OnExitCodes, OnPodCondition, PodFailurePolicy, PodFailurePolicyRule,
     SuccessPolicy, SuccessPolicyRule,
@@ -278,8 +278,8 @@ impl Resource for Job {
         validation::host_names(self, found);
     }
 
-    fn validate_update(&self, old: &Job, found: &mut Vec<Violation>) {
-        validation::update(old, self, found);
+    fn validate_update(&self, old: &Job, release: KubernetesVersion, found: &mut Vec<Violation>) {
+        validation::update(old, self, release, found);
     }
 
     fn conditions_mut(&mut self) -> Option<&mut List<Condition>> {

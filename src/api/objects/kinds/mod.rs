@@ -35,7 +35,7 @@ pub mod volume_attachment;
 
 use std::fmt;
 
-use clustersim_base::Time;
+use clustersim_base::{KubernetesVersion, ReleaseRule, Time};
 pub use data::{CustomKinds, DataKind, DataObject, Definition};
 pub use per_kind::PerKind;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -311,9 +311,9 @@ macro_rules! kinds {
                 }
             }
 
-            pub(super) fn validate_update(&self, old: &Object, found: &mut Vec<Violation>) {
+            pub(super) fn validate_update(&self, old: &Object, release: KubernetesVersion, found: &mut Vec<Violation>) {
                 match (self, old) {
-                    $((Object::$kind(object), Object::$kind(old)) => object.validate_update(old, found),)*
+                    $((Object::$kind(object), Object::$kind(old)) => object.validate_update(old, release, found),)*
                     _ => {}
                 }
             }
@@ -565,8 +565,9 @@ impl Kind {
     }
 
     /// Whether objects of this kind have a `metadata.generation`.
-    pub fn has_generation(self) -> bool {
-        self.about().is_some_and(|about| about.has_generation)
+    pub fn has_generation_in(self, release: KubernetesVersion) -> bool {
+        let is_too_early = self == Kind::HorizontalPodAutoscaler && !release.has(ReleaseRule::HpaGeneration);
+        !is_too_early && self.about().is_some_and(|about| about.has_generation)
     }
 
     /// Whether [`Object::rollout`] has a value.

@@ -4,7 +4,7 @@ mod print;
 
 use std::collections::BTreeMap;
 
-use clustersim_base::{KubernetesVersion, Name, Time};
+use clustersim_base::{KubernetesVersion, Name, ReleaseRule, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -18,7 +18,7 @@ use crate::print::look::Look;
 use crate::quantity::Quantity;
 use crate::resource::{Names, Resource, Served, Transition};
 use crate::shared::{List, Rest, Shared};
-use crate::validation::{Violation, Violations, cidr, label_value, qualified_name};
+use crate::validation::{Violation, Violations, label_value, qualified_name};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -130,6 +130,11 @@ impl Resource for Node {
     const STRATEGY: Strategy = Strategy {
         strict,
         complete: |node| each_mut(node, "spec", &mut |spec| mirror(spec, "podCIDR", "podCIDRs", None)),
+        complete_in: |release, node| {
+            if release.has(ReleaseRule::DeclaredFeatures) && node.text("status.nodeInfo.osImage") == "simulated" {
+                crate::intake::paths::set_defaults(node, &[("status.declaredFeatures", DECLARED_FEATURES)]);
+            }
+        },
         check: |node| {
             for (path, name) in [("spec.podCIDRs", "podCIDR"), ("spec.providerID", "providerID")] {
                 let why = format!("node updates may not change {name} except from \"\" to valid");
@@ -220,7 +225,15 @@ impl Resource for Node {
     }
 }
 
+/// The optional features of a kubelet that are simulated.
+const DECLARED_FEATURES: &str = r#"["InPlacePodVerticalScalingInitContainers"]"#;
+
 impl NodeStatus {
+    /// The minor version of Kubernetes that the kubelet reports.
+    pub fn kubelet_minor(&self) -> Option<u32> {
+        self.rest.get("nodeInfo")?["kubeletVersion"].as_str()?.split('.').nth(1)?.parse().ok()
+    }
+
     /// What a kubelet of this release reports about itself in `nodeInfo`.
     pub fn info(version: KubernetesVersion) -> Value {
         json!({"architecture": "amd64", "kubeletVersion": version.git_version(), "operatingSystem": "linux"})
@@ -270,5 +283,5 @@ pub fn address(name: &str) -> String {
 fn strict(node: &mut Check) {
     node.unique("status.addresses", &["type", "address"]);
     node.amounts("status.capacity|allocatable");
-    node.format("spec.podCIDR|podCIDRs[]", cidr);
+    node.cidrs("spec.podCIDR|podCIDRs[]");
 }

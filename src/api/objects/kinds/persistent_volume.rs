@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use clustersim_base::{Name, Time};
+use clustersim_base::{KubernetesVersion, Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -220,7 +220,7 @@ impl Resource for PersistentVolume {
         }
     }
 
-    fn validate_update(&self, old: &PersistentVolume, found: &mut Vec<Violation>) {
+    fn validate_update(&self, old: &PersistentVolume, _release: KubernetesVersion, found: &mut Vec<Violation>) {
         let sources = |volume: &PersistentVolume| -> Vec<Value> {
             other_sources(volume).filter_map(|source| volume.spec.rest.get(source).cloned()).collect()
         };

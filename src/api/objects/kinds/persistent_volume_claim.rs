@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use clustersim_base::{Name, Time};
+use clustersim_base::{KubernetesVersion, Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -129,7 +129,7 @@ impl Resource for PersistentVolumeClaim {
 
     /// Before the claim is bound, its volume name and a missing class can be set. Afterwards, its
     /// storage request can be increased.
-    fn validate_update(&self, old: &PersistentVolumeClaim, found: &mut Vec<Violation>) {
+    fn validate_update(&self, old: &PersistentVolumeClaim, _release: KubernetesVersion, found: &mut Vec<Violation>) {
         let (before, mut after) = (&old.spec, self.spec.clone());
         if before.volume_name.is_empty() {
             after.volume_name.clone_from(&before.volume_name);

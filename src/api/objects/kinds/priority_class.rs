@@ -1,5 +1,6 @@
 //! Priority classes (k8s.io/api `scheduling/v1`).
 
+use clustersim_base::KubernetesVersion;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -84,7 +85,7 @@ impl Resource for PriorityClass {
         }
     }
 
-    fn validate_update(&self, old: &PriorityClass, found: &mut Vec<Violation>) {
+    fn validate_update(&self, old: &PriorityClass, _release: KubernetesVersion, found: &mut Vec<Violation>) {
         if old.value != self.value {
             found.forbidden("value", "may not be changed in an update.");
         }

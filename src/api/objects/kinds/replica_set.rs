@@ -1,9 +1,12 @@
 //! ReplicaSets, which keep a number of identical pods running.
 
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::condition::Condition;
+use crate::intake::Strategy;
+use crate::intake::paths::set_defaults;
 use crate::meta::{Meta, zero};
 use crate::pod::PodTemplate;
 use crate::print::look::{self, Look, selects};
@@ -54,6 +57,13 @@ pub struct ReplicaSetStatus {
     pub conditions: List<Condition>,
 }
 
+/// A controller that counts the terminating pods also reports a count of 0.
+pub(super) fn show_terminating_replicas(release: KubernetesVersion, workload: &mut Value) {
+    if release.has(ReleaseRule::TerminatingReplicas) && workload.has("status.observedGeneration") {
+        set_defaults(workload, &[("status.terminatingReplicas", "0")]);
+    }
+}
+
 impl Resource for ReplicaSet {
     const NAMES: Names = Names {
         kind: "ReplicaSet",
@@ -64,6 +74,7 @@ impl Resource for ReplicaSet {
         subresources: &["scale", "status"],
         in_all: true,
     };
+    const STRATEGY: Strategy = Strategy { complete_in: show_terminating_replicas, ..Strategy::PLAIN };
     const SERVED: Served = Served::Always;
     const PRINTER: Printer = Printer { columns: REPLICAS, cells, describe };
     const GENERATION: Option<fn(&ReplicaSet, &ReplicaSet) -> bool> = Some(|old, new| old.spec != new.spec);

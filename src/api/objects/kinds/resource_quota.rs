@@ -5,7 +5,7 @@
 mod scopes;
 mod usage;
 
-use clustersim_base::{Name, Order, SortedSet, Time};
+use clustersim_base::{KubernetesVersion, Name, Order, SortedSet, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 pub use usage::{charge, is_charged, tracks, usage};
@@ -111,7 +111,7 @@ impl Resource for ResourceQuota {
         scopes::validate(&self.spec, found);
     }
 
-    fn validate_update(&self, old: &ResourceQuota, found: &mut Vec<Violation>) {
+    fn validate_update(&self, old: &ResourceQuota, _release: KubernetesVersion, found: &mut Vec<Violation>) {
         let sorted = |quota: &ResourceQuota| quota.spec.scopes.iter().cloned().collect::<SortedSet<Name>>();
         if sorted(self) != sorted(old) {
             found.invalid("spec.scopes", json!(self.spec.scopes), "field is immutable");

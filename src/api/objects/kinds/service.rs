@@ -3,7 +3,9 @@
 pub(super) mod print;
 mod strategy;
 
-use clustersim_base::Name;
+pub(crate) use strategy::check_first_letter;
+
+use clustersim_base::{KubernetesVersion, Name};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -127,7 +129,7 @@ impl Resource for Service {
         }
     }
 
-    fn validate_update(&self, old: &Service, found: &mut Vec<Violation>) {
+    fn validate_update(&self, old: &Service, _release: KubernetesVersion, found: &mut Vec<Violation>) {
         let (before, after) = (&old.spec.cluster_ip, &self.spec.cluster_ip);
         if !before.is_empty() && before != after && self.spec.kind != "ExternalName" {
             found.invalid("spec.clusterIPs[0]", json!([after]), "may not change once set");

@@ -1,13 +1,13 @@
 //! StatefulSets, whose pods have fixed names and keep their volumes when they are replaced.
 
-use clustersim_base::Name;
+use clustersim_base::{KubernetesVersion, Name, ReleaseRule};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Kind, PersistentVolumeClaim};
 use crate::condition::Condition;
 use crate::int_or_string::IntOrPercent;
-use crate::intake::paths::{part, take};
+use crate::intake::paths::{part, set_defaults, take};
 use crate::intake::{Check, Strategy};
 use crate::meta::{Meta, empty, zero};
 use crate::persistent_volume_claim::{check_spec, validate_spec};
@@ -173,6 +173,11 @@ impl Resource for StatefulSet {
                 take(part(set, "status"), "collisionCount");
             }
         },
+        complete_in: |release, set| {
+            if release.has(ReleaseRule::MaxUnavailableStatefulSet) {
+                set_defaults(set, &[("spec.updateStrategy.rollingUpdate.maxUnavailable", "1")]);
+            }
+        },
         check,
         ..Strategy::PLAIN
     };
@@ -240,7 +245,7 @@ impl Resource for StatefulSet {
         }
     }
 
-    fn validate_update(&self, old: &StatefulSet, found: &mut Vec<Violation>) {
+    fn validate_update(&self, old: &StatefulSet, _release: KubernetesVersion, found: &mut Vec<Violation>) {
         let (new, old) = (&self.spec, &old.spec);
         let unchanged = new.selector == old.selector
             && new.volume_claim_templates == old.volume_claim_templates
@@ -367,6 +372,12 @@ fn claim_templates(claims: &[Value], page: &mut Page) {
 }
 
 fn check(set: &mut Check) {
+    let templates = set.value.list("spec.volumeClaimTemplates");
+    set.each("spec.template.spec.volumes[]", |volume| {
+        if templates.iter().all(|template| template["metadata"]["name"] != volume["name"]) {
+            volume.require("persistentVolumeClaim.claimName");
+        }
+    });
     // The name becomes a part of host names.
     set.format("metadata.name", |name| name.contains('.').then(|| "must not contain dots".to_owned()));
     set.format("spec.serviceName", |name| dns_label(name).filter(|_| !name.is_empty()));
@@ -420,7 +431,7 @@ mod tests {
         let errors = |change: fn(&mut StatefulSetSpec)| {
             let Object::StatefulSet(mut new) = set() else { unreachable!("a StatefulSet was created") };
             change(&mut new.spec);
-            validate_update(&set(), &Object::StatefulSet(new)).len()
+            validate_update(&set(), &Object::StatefulSet(new), KubernetesVersion::default()).len()
         };
         assert_eq!(errors(|spec| spec.replicas = Some(7)), 0);
         assert_eq!(errors(|spec| spec.update_strategy = StatefulSetStrategy::default()), 0);

@@ -1,6 +1,6 @@
 //! Storage classes (k8s.io/api `storage/v1`).
 
-use clustersim_base::Name;
+use clustersim_base::{KubernetesVersion, Name};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -99,7 +99,7 @@ impl Resource for StorageClass {
         }
     }
 
-    fn validate_update(&self, old: &StorageClass, found: &mut Vec<Violation>) {
+    fn validate_update(&self, old: &StorageClass, _release: KubernetesVersion, found: &mut Vec<Violation>) {
         if old.provisioner != self.provisioner {
             found.forbidden("provisioner", "updates to provisioner are forbidden.");
         }

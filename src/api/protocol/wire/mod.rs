@@ -13,6 +13,7 @@ pub mod blockage;
 pub mod calls;
 pub mod codec;
 pub mod container;
+pub mod credentials;
 pub mod etcd;
 pub mod fact;
 pub mod field_selector;

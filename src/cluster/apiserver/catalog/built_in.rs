@@ -1,13 +1,14 @@
-//! The resources of kube-apiserver 1.34 with its default settings, and those of metrics-server. The
+//! The resources of kube-apiserver with its default settings, and those of metrics-server. The
 //! deprecated `componentstatuses` is left out.
 //!
 //! `built_in.txt` lists them in the order of discovery. A line is a group and version, or an
 //! indented kind with its `/subresources`, `@categories` and the `+marks` of its [`Storage`].
-//! Plural, scope and short names come from the [`Kind`].
+//! Plural, scope and short names come from the [`Kind`], and the table of types says which releases
+//! serve it.
 
 use std::sync::{Arc, OnceLock};
 
-use clustersim_base::Name;
+use clustersim_base::{KubernetesVersion, Name, ReleaseRule};
 use clustersim_objects::Kind;
 use clustersim_objects::kinds::data::guess_plural;
 
@@ -21,21 +22,25 @@ const EDIT: &[&str] = &["get", "patch", "update"];
 /// The kind of the reviews, which have none of their own.
 const NEVER_STORED: Kind = Kind::of_data("Binding");
 
-pub(super) fn resources() -> &'static Arc<[Resource]> {
-    static ALL: OnceLock<Arc<[Resource]>> = OnceLock::new();
-    ALL.get_or_init(|| {
+pub(super) fn resources(release: KubernetesVersion) -> &'static Arc<[Resource]> {
+    static ALL: [OnceLock<Arc<[Resource]>>; KubernetesVersion::ALL.len()] = [const { OnceLock::new() }; _];
+    ALL[release as usize].get_or_init(|| {
         let (mut all, mut api_version) = (Vec::new(), "");
         for line in include_str!("built_in.txt").lines() {
             match line.strip_prefix("  ") {
-                Some(words) => all.push(resource(api_version, words)),
+                Some(words) => all.push(resource(release, api_version, words)),
                 None => api_version = line,
             }
+        }
+        all.retain(|resource| resource.kind.is_served_in(release));
+        if !release.has(ReleaseRule::StableMetrics) {
+            all.retain(|resource| resource.api_version != *"metrics.k8s.io/v1");
         }
         all.into()
     })
 }
 
-fn resource(api_version: &str, line: &'static str) -> Resource {
+fn resource(release: KubernetesVersion, api_version: &str, line: &'static str) -> Resource {
     let name = line.split(' ').next().unwrap_or_default();
     let marked = |mark: char| line.split(' ').filter_map(move |word| word.strip_prefix(mark));
     let (kind, backing, verbs): (_, _, &[&str]) = match (name, Kind::from_name(name)) {
@@ -49,6 +54,7 @@ fn resource(api_version: &str, line: &'static str) -> Resource {
     let is_action = matches!(backing, Backing::Binding | Backing::Review);
     let short_names = if backing == Backing::Stored { kind.names().short } else { &[] };
     Resource {
+        release,
         kind,
         backing,
         api_version: Name::new(api_version),

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use clustersim_base::KubernetesVersion;
 use clustersim_base::Name;
 use clustersim_fields::{Schema, custom};
 use clustersim_objects::kinds::data::definition::open_api;
@@ -106,7 +107,7 @@ impl Custom {
 }
 
 /// The served versions of a definition. It has none until it is established.
-pub(super) fn resources(object: &Object) -> Vec<Resource> {
+pub(super) fn resources(release: KubernetesVersion, object: &Object) -> Vec<Resource> {
     let Some(definition) = Definition::of(object) else { return Vec::new() };
     let Some(kind) = definition.established_kind() else { return Vec::new() };
     let object = Arc::new(object.clone());
@@ -128,6 +129,7 @@ pub(super) fn resources(object: &Object) -> Vec<Resource> {
             schema: OnceLock::new(),
         };
         Resource {
+            release,
             kind,
             backing: Backing::Stored,
             api_version,

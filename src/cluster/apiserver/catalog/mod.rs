@@ -10,7 +10,7 @@ mod defined;
 
 use std::sync::Arc;
 
-use clustersim_base::{Name, Order};
+use clustersim_base::{KubernetesVersion, Name, Order};
 use clustersim_fields::Schema;
 use clustersim_objects::resource::group_of;
 use clustersim_objects::{Definition, Kind, Object};
@@ -19,12 +19,15 @@ pub use defined::{Column, Custom, ScalePaths};
 /// The resources of a cluster at one moment. Clones share them.
 #[derive(Clone, Debug)]
 pub struct Catalog {
+    release: KubernetesVersion,
     resources: Arc<[Resource]>,
 }
 
 /// One version of a resource, as discovery describes it.
 #[derive(Clone, Debug)]
 pub struct Resource {
+    /// The release whose fields and defaults its documents have.
+    pub release: KubernetesVersion,
     pub kind: Kind,
     pub backing: Backing,
     /// For example `apps/v1`.
@@ -88,16 +91,24 @@ pub struct Subresource {
 }
 
 impl Default for Catalog {
-    /// The built-in resources.
     fn default() -> Catalog {
-        Catalog { resources: built_in::resources().clone() }
+        Catalog::built_in(KubernetesVersion::default())
     }
 }
 
 impl Catalog {
+    /// The resources of a new cluster.
+    pub fn built_in(release: KubernetesVersion) -> Catalog {
+        Catalog { release, resources: built_in::resources(release).clone() }
+    }
+
     /// The built-in resources and those of the established definitions. Other objects are ignored.
-    pub fn new<'a>(definitions: impl Iterator<Item = &'a Object>) -> Catalog {
-        Catalog::with(definitions.flat_map(defined::resources).collect())
+    pub fn new<'a>(release: KubernetesVersion, definitions: impl Iterator<Item = &'a Object>) -> Catalog {
+        Catalog::with(release, definitions.flat_map(|it| defined::resources(release, it)).collect())
+    }
+
+    pub fn release(&self) -> KubernetesVersion {
+        self.release
     }
 
     /// Follows the change of one definition. `None` stands for a definition that doesn't exist.
@@ -105,15 +116,16 @@ impl Catalog {
         let gone = old.and_then(Definition::of).and_then(Definition::established_kind);
         let stays = |resource: &&Resource| resource.custom.is_some() && Some(resource.kind) != gone;
         let kept = self.resources.iter().filter(stays).cloned();
-        *self = Catalog::with(kept.chain(new.into_iter().flat_map(defined::resources)).collect());
+        let added = new.into_iter().flat_map(|definition| defined::resources(self.release, definition));
+        *self = Catalog::with(self.release, kept.chain(added).collect());
     }
 
-    fn with(mut custom: Vec<Resource>) -> Catalog {
-        let built_in = built_in::resources();
+    fn with(release: KubernetesVersion, mut custom: Vec<Resource>) -> Catalog {
+        let built_in = built_in::resources(release);
         // A definition can't take a group and version away from the built-in resources.
         custom.retain(|resource| built_in.iter().all(|other| other.api_version != resource.api_version));
         custom.order_by(|one, other| one.place().cmp(&other.place()));
-        Catalog { resources: built_in.iter().cloned().chain(custom).collect() }
+        Catalog { release, resources: built_in.iter().cloned().chain(custom).collect() }
     }
 
     /// All resources in the order of discovery. The preferred version of a group comes first.
@@ -162,7 +174,7 @@ impl Resource {
     pub fn schema(&self) -> Option<&Schema> {
         match &self.custom {
             Some(custom) => Some(custom.schema()),
-            None => Schema::of_kind(&self.api_version, &self.kind_name),
+            None => Schema::of_kind_in(self.release, &self.api_version, &self.kind_name),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::cell::OnceCell;
 
-use clustersim_base::{Name, Revision};
+use clustersim_base::{KubernetesVersion, Name, Revision};
 use clustersim_objects::cel::admission::{Program, conditions};
 use clustersim_objects::cel::{Authorizer, Fault, Machine, Question, Val};
 use clustersim_objects::intake::paths::put;
@@ -21,6 +21,7 @@ const NO_USER: &str = "the user who sends the request is not known";
 
 /// A write that admission has yet to decide.
 pub struct Attempt<'a> {
+    pub(super) release: KubernetesVersion,
     access: Access,
     pub(super) key: &'a Key,
     /// The version after the write. `None` for a deletion or an eviction.
@@ -78,10 +79,30 @@ impl Inputs {
 
 impl<'a> Attempt<'a> {
     /// There must be a new or an old version.
-    pub fn new(access: Access, key: &'a Key, new: Option<&'a Object>, old: Option<&'a Stored>) -> Attempt<'a> {
+    pub fn new(
+        release: KubernetesVersion,
+        access: Access,
+        key: &'a Key,
+        new: Option<&'a Object>,
+        old: Option<&'a Stored>,
+    ) -> Attempt<'a> {
         let (namespace, user, verb, resource, inputs) = (None, None, None, None, OnceCell::new());
         let (authorizer, is_dry_run, excused) = (None, false, &[][..]);
-        Attempt { access, key, new, old, namespace, user, authorizer, verb, resource, is_dry_run, excused, inputs }
+        Attempt {
+            release,
+            access,
+            key,
+            new,
+            old,
+            namespace,
+            user,
+            authorizer,
+            verb,
+            resource,
+            is_dry_run,
+            excused,
+            inputs,
+        }
     }
 
     pub(super) fn request(&self) -> Request<'_> {
@@ -99,7 +120,7 @@ impl<'a> Attempt<'a> {
 
     pub(super) fn namespace_value(&self) -> Val {
         match self.namespace {
-            Some(namespace) => Val::from_json(&rest::shown(namespace, Revision::ZERO)),
+            Some(namespace) => Val::from_json(&rest::shown(self.release, namespace, Revision::ZERO)),
             None if self.access.kind.namespaced() => Val::Unknown(NO_NAMESPACE),
             None => Val::Null,
         }
@@ -117,7 +138,7 @@ impl<'a> Attempt<'a> {
         let revision = self.old.map_or(Revision::ZERO, |stored| stored.revision);
         let metadata = || json!({ "name": self.key.name(), "namespace": self.key.namespace() });
         let show = |object: &Object| {
-            let mut document = rest::shown(object, revision);
+            let mut document = rest::shown(self.release, object, revision);
             self.resource.and_then(|resource| resource.custom.as_ref()).inspect(|custom| custom.view(&mut document));
             document
         };
@@ -177,6 +198,10 @@ impl<'a> Attempt<'a> {
     }
 }
 
+pub(super) fn needs_user(program: &Program) -> bool {
+    program.source.contains("userInfo") || program.source.contains("authorizer")
+}
+
 /// The `matchConditions` of a webhook.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Conditions(Vec<Program>);
@@ -192,7 +217,6 @@ impl Conditions {
 
     /// Whether their result may be unknown in a cluster that is not served.
     pub fn may_be_unknown(&self) -> bool {
-        let needs_user = |it: &Program| it.source.contains("userInfo") || it.source.contains("authorizer");
         self.0.iter().any(|program| program.defect().is_some() || needs_user(program))
     }
 

@@ -1,8 +1,9 @@
-//! ValidatingAdmissionPolicies and the match conditions of webhooks (k8s.io/apiserver
+//! Admission policies and the match conditions of webhooks (k8s.io/apiserver
 //! `pkg/admission/plugin/policy`).
 //!
 //! An [`Attempt`] is a write as expressions see it, and [`judge`] gives the answer of all policies.
-//! The server asks it for each write (`enforce`), and a [`Forecast`] without a run.
+//! The server asks it for each write (`enforce`), and a [`Forecast`] without a run. Mutating
+//! policies come first (`mutation`).
 //!
 //! Invariant: a write is denied only if the answer is certain. If it rests on something that the
 //! simulation lacks, the write is admitted, and [`Verdict::unknown`] says why.
@@ -13,6 +14,7 @@
 mod attempt;
 mod enforce;
 mod forecast;
+mod mutation;
 
 use std::sync::Arc;
 
@@ -33,8 +35,10 @@ use crate::webhooks::{Match, Matcher};
 
 pub const POLICY: Kind = Kind::of_data("ValidatingAdmissionPolicy");
 pub const BINDING: Kind = Kind::of_data("ValidatingAdmissionPolicyBinding");
+pub const MUTATING_POLICY: Kind = Kind::of_data("MutatingAdmissionPolicy");
+pub const MUTATING_BINDING: Kind = Kind::of_data("MutatingAdmissionPolicyBinding");
 
-/// A policy, with its bindings that deny or warn.
+/// A policy, with its bindings that mutate, deny or warn.
 #[derive(Clone)]
 pub struct Policy {
     pub key: Key,
@@ -61,8 +65,10 @@ pub struct Verdict {
     pub denials: Vec<Denial>,
     /// The texts of `Warning` headers.
     pub warnings: Vec<String>,
-    /// The policies that may deny or warn, each with the reason why that is not known.
+    /// The policies that may mutate, deny or warn, each with the reason why that is not known.
     pub unknown: Vec<(Key, String)>,
+    /// The policies that have changed the object.
+    pub mutators: Vec<Key>,
 }
 
 pub struct Denial {
@@ -116,14 +122,21 @@ impl Policy {
     }
 
     fn programs(&self) -> impl Iterator<Item = &Program> {
-        let Programs { conditions, variables, validations, .. } = &*self.programs;
-        conditions.iter().chain(variables.iter().map(|(_, it)| it)).chain(validations.iter().map(|(it, _)| it))
+        let Programs { conditions, variables, validations, mutations, .. } = &*self.programs;
+        let own = validations.iter().map(|(it, _)| it).chain(mutations.iter().map(|(_, it)| it));
+        conditions.iter().chain(variables.iter().map(|(_, it)| it)).chain(own)
     }
 
     /// Why the policy cannot be evaluated for any write.
     pub fn defect(&self) -> Option<String> {
-        let is_empty = self.programs.validations.is_empty() && self.programs.annotations.is_empty();
+        let Programs { validations, annotations, mutations, .. } = &*self.programs;
+        let is_empty = validations.is_empty() && annotations.is_empty() && mutations.is_empty();
         self.programs().find_map(Program::defect).or_else(|| is_empty.then(|| "it has no expressions".to_owned()))
+    }
+
+    /// Whether it reads the user of a request, whom only a served cluster knows.
+    pub fn needs_user(&self) -> bool {
+        self.programs().any(attempt::needs_user)
     }
 
     /// Whether its answer to an update may depend on what the update changes.
@@ -216,7 +229,10 @@ impl Policy {
             true if reference["parameterNotFoundAction"] != "Allow" => {
                 wrong("no params found for policy binding with `Deny` parameterNotFoundAction")
             }
-            _ => Ok(found.iter().map(|it| Val::from_json(&crate::rest::shown(&it.object, it.revision))).collect()),
+            _ => Ok(found
+                .iter()
+                .map(|it| Val::from_json(&crate::rest::shown(attempt.release, &it.object, it.revision)))
+                .collect()),
         }
     }
 
@@ -280,9 +296,10 @@ impl Binding {
     fn read(stored: &Stored) -> Option<Binding> {
         let spec = spec_of(&stored.object);
         let has = |action: &str| spec.list("validationActions").iter().any(|own| own == action);
-        (has("Deny") || has("Warn")).then(|| Binding {
+        let denies = has("Deny") || stored.key.kind() == MUTATING_BINDING;
+        (denies || has("Warn")).then(|| Binding {
             key: stored.key.clone(),
-            denies: has("Deny"),
+            denies,
             matcher: Matcher::of_binding(&spec["matchResources"]),
             param_ref: spec["paramRef"].clone(),
         })
@@ -292,7 +309,12 @@ impl Binding {
 impl Denial {
     pub fn refusal(&self) -> Refusal {
         let binding = self.binding.as_ref().map(|key| Name::new(key.name()));
-        Refusal::PolicyDenied { policy: self.policy.name().into(), binding, message: self.message.clone() }
+        Refusal::PolicyDenied {
+            policy: self.policy.name().into(),
+            binding,
+            message: self.message.clone(),
+            is_mutating: self.policy.kind() == MUTATING_POLICY,
+        }
     }
 }
 

@@ -11,7 +11,9 @@ mod writes;
 use std::fmt;
 use std::sync::LazyLock;
 
+use clustersim_base::KubernetesVersion;
 use clustersim_base::SortedMap;
+use clustersim_objects::intake::paths::take;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object, Stored};
 use clustersim_protocol::wire::ApiError;
@@ -29,15 +31,18 @@ const CLUSTER_BINDING: Kind = Kind::of_data("ClusterRoleBinding");
 const NAME_MAX: usize = 4096;
 
 /// The roles and bindings of a new cluster.
-pub(crate) fn defaults() -> &'static [Object] {
-    static ALL: LazyLock<Vec<Object>> = LazyLock::new(|| {
+pub(crate) fn defaults(release: KubernetesVersion) -> impl Iterator<Item = &'static Object> {
+    /// Each with the minor releases that have it.
+    static ALL: LazyLock<Vec<(Vec<u32>, Object)>> = LazyLock::new(|| {
         let read = |line: &str| {
-            let document: Value = line.parse().ok()?;
-            Object::from_json_as(Kind::from_name(document.text("kind"))?, document).ok()
+            let mut document: Value = line.parse().ok()?;
+            let minors = serde_json::from_value(take(&mut document, "releases")).ok()?;
+            Some((minors, Object::from_json_as(Kind::from_name(document.text("kind"))?, document).ok()?))
         };
         include_str!("defaults.jsonl").lines().map(|line| read(line).expect("a default role is valid")).collect()
     });
-    &ALL
+    let minor = release.of_tables().minor();
+    ALL.iter().filter(move |(minors, _)| minors.contains(&minor)).map(|(_, object)| object)
 }
 
 /// Where roles and bindings are stored.

@@ -85,7 +85,7 @@ impl SubmittedWrite {
         let managers = take(part(&mut document, "metadata"), MANAGED_FIELDS);
         pod_parts::narrow(self.part, &mut document, live);
         let mut object = self.object(&mut document, Some((&current.object, &shown)))?;
-        pod_parts::check(self.part, &object, &current.object, &mut self.violations);
+        pod_parts::check(specs.release, self.part, &object, &current.object, &mut self.violations);
         let held = object.as_served(current.revision);
         let held = self.keep_exact(&mut object, &document, held);
         self.keep_managers(now, &mut object, managers, (!is_applied).then_some((Some(live), held)));
@@ -191,7 +191,11 @@ impl SubmittedWrite {
     }
 
     pub(super) fn intake(&self) -> Intake<'_> {
-        let mut intake = Intake::new(self.resource.kind, self.resource.custom.as_ref().map(|custom| custom.version()));
+        let mut intake = Intake::new(
+            self.resource.kind,
+            self.resource.custom.as_ref().map(|custom| custom.version()),
+            self.resource.release,
+        );
         intake.is_of_status = matches!(self.part, Part::Status | Part::Approval);
         intake.edition = self.edition;
         intake
@@ -221,7 +225,7 @@ impl SubmittedWrite {
     /// Stores the corrections for what `held`, the JSON of the object, lacks of its document.
     /// Returns the corrected JSON.
     fn keep_exact(&self, object: &mut Object, document: &Value, mut held: Value) -> Value {
-        complete(self.resource.kind, &mut held);
+        complete(self.resource.kind, self.resource.release, &mut held);
         let corrections = exact::corrections(self.resource.kind, document, &held);
         exact::correct(&mut held, &corrections);
         set(object, CORRECTIONS, corrections.into());
@@ -257,7 +261,7 @@ fn set(object: &mut Object, field: &str, list: Value) {
 /// the status also changes the metadata.
 fn store(specs: &mut Specs, now: Time, part: Part, object: Object, current: &Stored) -> Result<Outcome, ApiError> {
     if matches!(part, Part::Status | Part::Approval) {
-        return write::replace_status(current, object);
+        return write::replace_status(specs.release, current, object);
     }
     write::mutate(specs, now, &Verb::Update { object: Arc::new(object), part, revision: None }, current)
 }

@@ -61,7 +61,7 @@ impl SubmittedWrite {
     /// Removes unknown fields, and returns the warnings about them.
     fn decode(&self, api_version: &str, kind: &str, document: &mut Value) -> Result<Vec<String>, String> {
         let is_own = self.resource.api_version == *api_version && self.resource.kind.name() == kind;
-        let decoded = match Schema::of_kind(api_version, kind).filter(|_| !is_own) {
+        let decoded = match Schema::of_kind_in(self.resource.release, api_version, kind).filter(|_| !is_own) {
             Some(schema) => prune(schema, document),
             None => self.intake().decode(document),
         };

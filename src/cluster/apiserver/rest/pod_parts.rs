@@ -2,6 +2,7 @@
 //! (k/k `pkg/registry/core/pod/strategy.go`, `pkg/apis/core/validation`).
 
 use clustersim_base::Order;
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use clustersim_objects::intake::paths::{put, take};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::validation::{Flaw, Violation, Violations, dns_label};
@@ -32,15 +33,15 @@ pub(super) fn narrow(part: Part, document: &mut Value, live: &Value) {
     }
 }
 
-pub(crate) fn check(part: Part, new: &Object, old: &Object, found: &mut Vec<Violation>) {
+pub(crate) fn check(release: KubernetesVersion, part: Part, new: &Object, old: &Object, found: &mut Vec<Violation>) {
     match (part, new.pod_spec(), old.pod_spec()) {
-        (Part::Resize, Some(new), Some(old)) => check_resize(new, old, found),
+        (Part::Resize, Some(new), Some(old)) => check_resize(release, new, old, found),
         (Part::EphemeralContainers, Some(new), Some(old)) => check_ephemeral(new, old, found),
         _ => {}
     }
 }
 
-fn check_resize(new: &PodSpec, old: &PodSpec, found: &mut Vec<Violation>) {
+fn check_resize(release: KubernetesVersion, new: &PodSpec, old: &PodSpec, found: &mut Vec<Violation>) {
     if new.qos_class() != old.qos_class() {
         found.invalid("spec", old.qos_class(), "Pod QOS Class may not change as a result of resizing");
     }
@@ -52,7 +53,13 @@ fn check_resize(new: &PodSpec, old: &PodSpec, found: &mut Vec<Violation>) {
         for (number, (new, old)) in all_new.iter().zip(all_old).enumerate() {
             let (after, before) = (&new.resources, &old.resources);
             if list == "initContainers" && !old.is_sidecar() && after != before {
-                found.forbidden("spec", "resources for non-sidecar init containers are immutable");
+                let policies = old.rest.get("resizePolicy").map_or(&[][..], |all| all.list(""));
+                if !release.has(ReleaseRule::InitContainerResize) {
+                    found.forbidden("spec", "resources for non-sidecar init containers are immutable");
+                } else if policies.iter().any(|policy| policy["restartPolicy"] == "RestartContainer") {
+                    let why = "non-sidecar init containers with a resize policy of RestartContainer cannot be resized";
+                    found.forbidden(format!("spec.initContainers[{number}]"), why);
+                }
             }
             let amounts = [("requests", &after.requests, &before.requests), ("limits", &after.limits, &before.limits)];
             for (field, after, before) in amounts {

@@ -16,7 +16,7 @@ use crate::write::{self, FOREGROUND, ORPHAN, Outcome};
 pub(super) fn finish_creation(resource: &Resource, sent: &Object, created: &mut Object) {
     if resource.storage.counts_generations {
         created.meta_mut().generation = 1;
-    } else if !resource.kind.has_generation() {
+    } else if !resource.kind.has_generation_in(resource.release) {
         created.meta_mut().generation = sent.meta().generation;
     }
     (resource.kind.strategy().finish_create)(sent, created);

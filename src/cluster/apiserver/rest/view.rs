@@ -1,6 +1,6 @@
 //! Objects as REST clients see them.
 
-use clustersim_base::Revision;
+use clustersim_base::{KubernetesVersion, Revision};
 use clustersim_objects::imported::REDACTED;
 use clustersim_objects::intake::paths::{fill, part, put, take};
 use clustersim_objects::intake::{complete, normalize};
@@ -59,17 +59,17 @@ fn add_node_address(kind: Kind, document: &mut Value) {
 
 /// The view in the stored version.
 pub(crate) fn whole(resource: &Resource, object: &Object, revision: Revision) -> Value {
-    document(object, revision, resource.storage.counts_generations)
+    document(resource.release, object, revision, resource.storage.counts_generations)
 }
 
 /// The view of an object whose resource may not be served.
-pub(crate) fn shown(object: &Object, revision: Revision) -> Value {
-    document(object, revision, object.kind().is_custom())
+pub(crate) fn shown(release: KubernetesVersion, object: &Object, revision: Revision) -> Value {
+    document(release, object, revision, object.kind().is_custom())
 }
 
-fn document(object: &Object, revision: Revision, counts_generations: bool) -> Value {
+fn document(release: KubernetesVersion, object: &Object, revision: Revision, counts_generations: bool) -> Value {
     let mut document = object.as_served(revision);
-    complete(object.kind(), &mut document);
+    complete(object.kind(), release, &mut document);
     let metadata = part(&mut document, "metadata");
     if revision == Revision::ZERO {
         take(metadata, "resourceVersion");

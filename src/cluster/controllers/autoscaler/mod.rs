@@ -59,6 +59,9 @@ pub struct AutoscalerController {
     sleepers: Map<Name, SortedSet<Key>>,
     /// Whether autoscalers can have their own tolerance (feature gate HPAConfigurableTolerance).
     has_tolerances: bool,
+    /// How long a new or changed autoscaler waits for its sync. Earlier releases wait for a whole
+    /// period (`NewDefaultHPARateLimiter`).
+    first_wait: Duration,
     /// The longest sleep, in syncs. 1: the controller polls.
     longest_sleep: u64,
 }
@@ -100,6 +103,7 @@ impl AutoscalerController {
             states: SortedMap::new(),
             sleepers: Map::default(),
             has_tolerances: version.has(ReleaseRule::HpaConfigurableTolerance),
+            first_wait: if version.has(ReleaseRule::HpaGeneration) { Duration::ZERO } else { PERIOD },
             longest_sleep: LONGEST_SLEEP,
         }
     }
@@ -287,8 +291,7 @@ impl Controller for AutoscalerController {
                         sleepers.remove(&change.key);
                     }
                 } else if spec(&change.old) != spec(&change.new) {
-                    // A new autoscaler waits for a whole period, too (`NewDefaultHPARateLimiter`).
-                    items.add_after(change.key.clone(), PERIOD);
+                    items.add_after(change.key.clone(), self.first_wait);
                 }
             }
             kind => {

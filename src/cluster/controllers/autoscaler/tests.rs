@@ -19,7 +19,8 @@ fn world(cpu: Option<Level>, longest_sleep: u64) -> World {
         longest_sleep,
         ..AutoscalerController::new(Arc::new(sources), KubernetesVersion::default())
     };
-    let mut world = World::new(vec![Adapter::boxed(ReplicaSetController::new(5)), Adapter::boxed(controller)]);
+    let mut world =
+        World::new(vec![Adapter::boxed(ReplicaSetController::new(5, Default::default())), Adapter::boxed(controller)]);
     let labels: Labels = [("app".into(), "web".into())].into();
     let container = json!({ "name": "main", "image": "web:1", "resources": { "requests": { "cpu": "1" } } });
     let template = json!({ "metadata": { "labels": labels }, "spec": { "containers": [container] } });

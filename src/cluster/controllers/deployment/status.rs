@@ -60,7 +60,7 @@ pub(super) fn calculate(view: &DeploymentView, now: Time) -> DeploymentStatus {
         ready_replicas: view.sets().map(|set| set.status.ready_replicas).sum(),
         available_replicas: available,
         unavailable_replicas: total.saturating_sub(available),
-        terminating_replicas: 0,
+        terminating_replicas: view.sets().map(|set| set.status.terminating_replicas).sum(),
         collision_count: deployment.status.collision_count,
         conditions,
     }

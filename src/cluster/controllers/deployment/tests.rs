@@ -38,8 +38,10 @@ fn deployment(replicas: u64) -> Deployment {
 /// A cluster with this Deployment. Pods become ready when the test says so. A deleted pod
 /// disappears at once.
 fn world(deployment: Deployment) -> World {
-    let mut world =
-        World::new(vec![Adapter::boxed(DeploymentController::new(5)), Adapter::boxed(ReplicaSetController::new(5))]);
+    let mut world = World::new(vec![
+        Adapter::boxed(DeploymentController::new(5)),
+        Adapter::boxed(ReplicaSetController::new(5, Default::default())),
+    ]);
     world.create(Object::from(deployment)).unwrap();
     world.run_until_idle();
     world

@@ -10,6 +10,7 @@ use super::backoff::{self, JobBackoff, finished_at};
 use super::indexes::Indexes;
 use super::pods::{JobPod, Surplus, deletion_order, new_pods, surplus};
 use super::{BATCH_PERIOD, policies};
+use crate::ownership::is_terminating;
 
 /// Maximum number of pods that one sync creates or deletes (`MaxPodCreateDeletePerSync`).
 const BURST: usize = 500;
@@ -379,10 +380,6 @@ impl<'a> Sync<'a> {
             || pod.pod.status.phase == Phase::Succeeded
             || pod.is_failed && !is_replaced()
     }
-}
-
-fn is_terminating(pod: &Pod) -> bool {
-    pod.meta.is_deleting() && !pod.status.phase.is_terminal()
 }
 
 fn ends<'a>(pods: &'a [JobPod<'a>]) -> impl Iterator<Item = Time> + 'a {

@@ -29,6 +29,7 @@ use std::sync::Arc;
 
 use clustersim_base::planted::Bug;
 use clustersim_base::{Duration, Map, Time};
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use clustersim_objects::job::JobStatus;
 use clustersim_objects::{Condition, Conditions, Job, Key, Kind, Meta, Object, Pod, Stored, Uid};
 use clustersim_protocol::client::{Cache, Change};
@@ -55,6 +56,7 @@ const CONTROLLER: &str = "kubernetes.io/job-controller";
 /// Runs the pods of Jobs.
 #[derive(Clone)]
 pub struct JobController {
+    release: KubernetesVersion,
     workers: usize,
     expectations: Expectations,
     /// By the UID of the Job.
@@ -112,8 +114,8 @@ pub enum JobWait {
 }
 
 impl JobController {
-    pub fn new(workers: usize) -> JobController {
-        JobController { workers, expectations: Expectations::default(), memories: Map::default() }
+    pub fn new(workers: usize, release: KubernetesVersion) -> JobController {
+        JobController { workers, release, expectations: Expectations::default(), memories: Map::default() }
     }
 
     fn pod_changed(&mut self, change: &Change, cache: &Cache, items: &mut Items<Item>) {
@@ -296,7 +298,14 @@ impl Controller for JobController {
             return SyncResult::Await(JobWait::Orphan);
         }
         let memory = self.memories.entry(job.meta.uid.clone()).or_default();
-        let decision = decide(job, &pods, memory, self.expectations.satisfied(key, now), now);
+        let mut decision = decide(job, &pods, memory, self.expectations.satisfied(key, now), now);
+        let is_suspended = |status: &JobStatus| status.conditions.is_true("Suspended");
+        if self.release.has(ReleaseRule::MutableSuspendedJobs)
+            && is_suspended(&decision.status)
+            && !is_suspended(&job.status)
+        {
+            decision.status.start_time = None;
+        }
         if let Some(delay) = decision.again {
             out.enqueue_after(item.clone(), delay);
         }

@@ -12,7 +12,7 @@ fn world(change: impl FnOnce(&mut Job)) -> (World, Key) {
     job.spec.template.spec.update(|spec| spec.restart_policy = Some(RestartPolicy::Never));
     change(&mut job);
     job.set_defaults();
-    let mut world = World::new(vec![Adapter::boxed(JobController::new(5))]);
+    let mut world = World::new(vec![Adapter::boxed(JobController::new(5, Default::default()))]);
     let key = world.create(job.into()).expect("the name is free").object.key();
     world.run_until_idle();
     (world, key)

@@ -20,6 +20,7 @@ use std::sync::Arc;
 
 use clustersim_base::planted::Bug;
 use clustersim_base::{Duration, Time};
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use clustersim_objects::workload::ReplicaSetStatus;
 use clustersim_objects::{
     Condition, Conditions, Key, Kind, List, Meta, Node, Object, OwnerReference, Pod, ReplicaSet, ReplicationController,
@@ -87,6 +88,7 @@ pub struct ReplicaSetController<T> {
     expectations: Expectations,
     orphans: Orphans,
     tallies: Tallies,
+    counts_terminating: bool,
     kind: PhantomData<T>,
 }
 
@@ -117,8 +119,9 @@ pub enum ReplicaSetDecision {
 }
 
 impl ReplicaSetController<ReplicaSet> {
-    pub fn new(workers: usize) -> ReplicaSetController<ReplicaSet> {
-        ReplicaSetController::of_kind(workers)
+    pub fn new(workers: usize, release: KubernetesVersion) -> ReplicaSetController<ReplicaSet> {
+        let counts_terminating = release.has(ReleaseRule::TerminatingReplicas);
+        ReplicaSetController { counts_terminating, ..ReplicaSetController::of_kind(workers) }
     }
 }
 
@@ -131,7 +134,14 @@ impl ReplicaSetController<ReplicationController> {
 impl<T: Managed> ReplicaSetController<T> {
     fn of_kind(workers: usize) -> ReplicaSetController<T> {
         let (expectations, orphans) = (Expectations::default(), Orphans::default());
-        ReplicaSetController { workers, expectations, orphans, tallies: Tallies::default(), kind: PhantomData }
+        ReplicaSetController {
+            workers,
+            expectations,
+            orphans,
+            tallies: Tallies::default(),
+            counts_terminating: false,
+            kind: PhantomData,
+        }
     }
 
     fn pod_changed(&mut self, change: &Change, cache: &Cache, items: &mut Items<Key>) {
@@ -180,6 +190,9 @@ impl<T: Managed> ReplicaSetController<T> {
     ) -> SyncResult<ReplicaWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let failed = failure.is_some();
+        if !self.counts_terminating {
+            status.terminating_replicas = 0;
+        }
         set_failure(&mut status.conditions, failure, now);
         match send_status::<T>(stored, &status, out) {
             true => SyncResult::Await(ReplicaWait::Status { status, failed, again: false }),
@@ -235,7 +248,7 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
         let adoptable = || ownership::adoptable(&set.meta, &set.spec.selector, cache, &self.orphans, Pod::is_active);
         let (status, listed) = match self.tallies.status(set, now).filter(|_| adoptable().is_empty()) {
             Some(status) => {
-                let recount = || ReplicaTally::count(set, &claim(&self.orphans).pods).status(set, now);
+                let recount = || ReplicaTally::of_claim(set, &claim(&self.orphans)).status(set, now);
                 out.recounts.compare(key, || (status.clone(), recount()));
                 (status, None)
             }

@@ -8,7 +8,7 @@ use clustersim_objects::workload::ReplicaSetStatus;
 use clustersim_objects::{Key, Pod, ReplicaSet, Uid};
 use clustersim_protocol::client::Change;
 
-use crate::ownership::Claim;
+use crate::ownership::{Claim, is_terminating};
 
 /// Sets with fewer pods are counted in each sync, which needs no memory.
 pub(super) const KEPT_FROM: usize = 50;
@@ -18,6 +18,7 @@ pub(super) struct ReplicaTally {
     active: i64,
     fully_labeled: i64,
     ready: i64,
+    terminating: i64,
     /// The number of ready pods by the time from which they are available. Empty unless the set has
     /// `minReadySeconds`.
     available_at: SortedMap<Time, i64>,
@@ -30,6 +31,11 @@ impl ReplicaTally {
             tally.add(set, pod, 1);
         }
         tally
+    }
+
+    /// Like [`ReplicaTally::count`], with the terminating pods.
+    pub(super) fn of_claim(set: &ReplicaSet, claim: &Claim) -> ReplicaTally {
+        ReplicaTally { terminating: claim.terminating as i64, ..ReplicaTally::count(set, &claim.pods) }
     }
 
     /// `sign` is 1 for a pod that comes and -1 for one that goes.
@@ -64,9 +70,7 @@ impl ReplicaTally {
             fully_labeled_replicas: self.fully_labeled as u64,
             ready_replicas: self.ready as u64,
             available_replicas: available as u64,
-            // Not modelled. Kubernetes counts terminating pods here from v1.35 on (feature gate
-            // DeploymentReplicaSetTerminatingReplicas).
-            terminating_replicas: 0,
+            terminating_replicas: self.terminating as u64,
             observed_generation: set.meta.generation,
             conditions: set.status.conditions.clone(),
         }
@@ -90,7 +94,7 @@ impl Tallies {
     /// The status of a set that has these pods and none to release. Keeps the tally of a large set,
     /// and of one whose failed pods pile up.
     pub(super) fn count(&mut self, set: &ReplicaSet, claim: &Claim, now: Time) -> ReplicaSetStatus {
-        let tally = ReplicaTally::count(set, &claim.pods);
+        let tally = ReplicaTally::of_claim(set, claim);
         let status = tally.status(set, now);
         if claim.pods.len() + claim.ignored >= KEPT_FROM {
             self.0.insert(set.meta.uid.clone(), (set.clone(), tally));
@@ -109,13 +113,15 @@ impl Tallies {
             return;
         }
         for (version, sign) in [(&change.old, -1), (&change.new, 1)] {
-            if let Some(pod) = version.as_ref().and_then(|stored| stored.object.as_pod()).filter(|pod| pod.is_active())
+            if let Some(pod) = version.as_ref().and_then(|stored| stored.object.as_pod())
                 && let Some(owner) = pod.meta.controller()
                 && let Some((set, tally)) = self.0.get_mut(&owner.uid)
             {
-                match set.spec.selector.matches(&pod.meta.labels) {
-                    true => tally.add(set, pod, sign),
-                    false => self.forget(&owner.uid),
+                match (set.spec.selector.matches(&pod.meta.labels), pod.is_active()) {
+                    (true, true) => tally.add(set, pod, sign),
+                    (true, false) if is_terminating(pod) => tally.terminating += sign,
+                    (false, true) => self.forget(&owner.uid),
+                    (_, false) => {}
                 }
             }
         }

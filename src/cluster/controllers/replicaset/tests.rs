@@ -15,7 +15,7 @@ fn world(replicas: u64) -> (World, Key) {
     set.spec =
         ReplicaSetSpec { replicas: Some(replicas), selector: Shared::new(LabelSelector::of(labels())), ..set.spec };
     set.spec.template.meta.labels = Shared::new(labels());
-    let mut world = World::new(vec![Adapter::boxed(ReplicaSetController::new(5))]);
+    let mut world = World::new(vec![Adapter::boxed(ReplicaSetController::new(5, Default::default()))]);
     let key = world.create(Object::ReplicaSet(set)).unwrap().object.key();
     world.run_until_idle();
     (world, key)
@@ -33,7 +33,7 @@ fn scale(world: &mut World, key: &Key, replicas: u64) {
 fn pods_are_created_in_batches_of_1_2_4_8() {
     let (world, key) = world(10);
     assert_eq!(world.pods().len(), 10);
-    let mut controller = ReplicaSetController::new(5);
+    let mut controller = ReplicaSetController::new(5, Default::default());
     let mut cache = Cache::default();
     cache.apply(&key, world.cache.get(&key).cloned(), world.revision);
     let mut out = Requests::default();

@@ -21,6 +21,7 @@ mod tests;
 
 use std::hash::Hash;
 
+use clustersim_base::ReleaseRule;
 use clustersim_base::{Duration, Map, Time};
 pub use ephemeral::claims as ephemeral_claims;
 pub use events::missing_class;
@@ -69,7 +70,7 @@ pub(super) fn registry(config: &Config) -> Vec<Box<dyn ErasedController>> {
     vec![
         Adapter::boxed(binder::Binder::default()),
         Adapter::boxed(ephemeral::EphemeralVolumes),
-        Adapter::boxed(protection::Protection),
+        Adapter::boxed(protection::Protection { reports_use: config.version.has(ReleaseRule::UnusedClaimCondition) }),
         Adapter::boxed(attach::AttachDetach::new(config.volume_attach_time, config.volume_detach_time)),
         Adapter::boxed(provisioner::Provisioner::new(config.volume_provision_time, config.volume_delete_time)),
     ]

@@ -37,9 +37,8 @@ impl Plugin for ImageLocality {
         let shape = &*cycle.pod.shape;
         let of_containers = &shape.images[..shape.images.len() - shape.image_volumes];
         let images = if self.release.has(ReleaseRule::ImageVolumeLocality) { &shape.images } else { of_containers };
-        // RULE: ImageVolumeThreshold, #138951, Each image volume raises the size of images from
-        // which ImageLocality gives its highest score, as each container does.
-        let counted = if self.release >= KubernetesVersion::V1_37 { images.len() } else { of_containers.len() };
+        let counted =
+            if self.release.has(ReleaseRule::ImageVolumeThreshold) { images.len() } else { of_containers.len() };
         let value = |name: &'a Name| nodes.image_value(name).map(|(value, everywhere)| (name, value, everywhere));
         let known: Vec<_> = images.iter().filter_map(value).collect();
         let everywhere = known.iter().filter(|(.., everywhere)| *everywhere).map(|(_, value, _)| value).sum();

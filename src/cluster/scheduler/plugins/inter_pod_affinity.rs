@@ -312,9 +312,7 @@ impl InterPodAffinity {
     /// Whether the queueing hint sees a conflict with these anti-affinity terms. For the filter,
     /// one matching term is a conflict in every release.
     fn hints_at_conflict(&self, terms: &[Term], matches: impl Fn(&Term) -> bool) -> bool {
-        // RULE: AnyAntiAffinityHint, #139161, The scheduler tries a pod again when a pod goes that
-        // matched one of several anti-affinity terms. Before, that pod had to match all of them.
-        if self.release >= KubernetesVersion::V1_37 {
+        if self.release.has(ReleaseRule::AnyAntiAffinityHint) {
             terms.iter().any(matches)
         } else {
             !terms.is_empty() && terms.iter().all(matches)

@@ -19,7 +19,7 @@ const DENIALS: [Reason; 4] = [Reason::BadRequest, Reason::Forbidden, Reason::Inv
 
 impl Lowering<'_> {
     pub fn admission(&mut self, written: &[file::WebhookBehaviour], plan: &Plan) -> Premises {
-        let mut premises = Premises { release: plan.timings.controllers.version, ..Premises::default() };
+        let mut premises = Premises { release: plan.release(), ..Premises::default() };
         let webhooks: Vec<Webhook> = plan.manifests().flat_map(Webhook::all_of).collect();
         let refused = self.refused_objects.iter().flat_map(|object| Webhook::all_of(object));
         let named = Vec::from_iter(plan.manifests().flat_map(Webhook::all_of).chain(refused));

@@ -1,20 +1,23 @@
 //! Finds the logins in the Secrets of a scenario, and when its steps change them.
 
+use clustersim_base::stable_hash;
 use clustersim_base::{Name, SortedSet, Time};
 use clustersim_objects::image_reference::DEFAULT_HOST;
 use clustersim_objects::pod::pull_secrets;
+use clustersim_objects::print::look::Look;
 use clustersim_objects::print::look::from_base64;
 use clustersim_objects::shared::Rest;
 use clustersim_objects::{Key, Object};
+use clustersim_protocol::wire::credentials::{Credentials, Login, Versions};
 use clustersim_simulator::engine::plan::{Action, Plan};
-use clustersim_simulator::models::registry::credentials::Credentials;
 use serde_json::Value;
 
 use crate::lower::Lowering;
 
 impl Lowering<'_> {
     pub fn credentials(&mut self, plan: &Plan, strict: bool) -> Credentials {
-        let mut found = Credentials { strict, ..Credentials::default() };
+        let private = plan.images.servers.iter().filter(|server| server.private).map(|it| it.name.clone()).collect();
+        let mut found = Credentials { strict, private, ..Credentials::default() };
         let checking = plan.images.servers.iter().filter(|server| server.private || server.rate_limit.is_some());
         let hosts: Vec<&Name> = checking.map(|server| &server.name).collect();
         if hosts.is_empty() {
@@ -23,19 +26,15 @@ impl Lowering<'_> {
         let mut named = SortedSet::new();
         for (at, key, fields, is_patch) in changes(plan) {
             let namespace = Name::new(key.namespace());
-            let (versions, names) = match key.kind().name() {
-                "Secret" => (&mut found.secrets, logins(&fields, &hosts)),
+            match key.kind().name() {
+                "Secret" => add_version(&mut found.secrets, &key, at, logins(&fields, &hosts), is_patch),
                 "ServiceAccount" => {
-                    (&mut found.accounts, fields.get("imagePullSecrets").map(|_| pull_secrets(&fields)))
+                    let names = fields.get("imagePullSecrets").map(|_| pull_secrets(&fields));
+                    add_version(&mut found.accounts, &key, at, names, is_patch);
                 }
                 _ => continue,
-            };
-            named.extend(pull_secrets(&fields).into_iter().map(|secret| (namespace.clone(), secret)));
-            if names.is_some() || !is_patch {
-                // Pods have their time of creation in whole seconds.
-                let version = (at.truncate_to_second(), names.unwrap_or_default());
-                versions.entry((namespace, Name::new(key.name()))).or_default().push(version);
             }
+            named.extend(pull_secrets(&fields).into_iter().map(|secret| (namespace.clone(), secret)));
         }
         for (key, object) in &self.objects {
             let secrets = object.pod_spec().into_iter().flat_map(|spec| pull_secrets(&spec.rest));
@@ -48,6 +47,15 @@ impl Lowering<'_> {
             self.assume("cluster.images.registries", message);
         }
         found
+    }
+}
+
+/// A patch without the `items` leaves the earlier ones.
+fn add_version<T>(versions: &mut Versions<T>, key: &Key, at: Time, items: Option<Vec<T>>, is_patch: bool) {
+    if items.is_some() || !is_patch {
+        // Pods have their time of creation in whole seconds.
+        let version = (at.truncate_to_second(), items.unwrap_or_default());
+        versions.entry((Name::new(key.namespace()), Name::new(key.name()))).or_default().push(version);
     }
 }
 
@@ -70,8 +78,8 @@ fn changes(plan: &Plan) -> Vec<(Time, Key, Rest, bool)> {
     changes
 }
 
-/// The hosts that a Secret has a login for. `None` if it has no Docker configuration.
-fn logins(fields: &Rest, hosts: &[&Name]) -> Option<Vec<Name>> {
+/// The logins of a Secret for these hosts. `None` if it has no Docker configuration.
+fn logins(fields: &Rest, hosts: &[&Name]) -> Option<Vec<(Name, Login)>> {
     let read = |key: &str| {
         let text = |field: &str| fields.get(field)?[key].as_str();
         let bytes =
@@ -80,7 +88,14 @@ fn logins(fields: &Rest, hosts: &[&Name]) -> Option<Vec<Name>> {
     };
     let auths = read(".dockerconfigjson").map(|config| config["auths"].clone()).or_else(|| read(".dockercfg"))?;
     let addresses = auths.as_object()?;
-    Some(hosts.iter().copied().filter(|host| addresses.keys().any(|address| fits(address, host))).cloned().collect())
+    let mut found = Vec::new();
+    for host in hosts {
+        if let Some((_, entry)) = addresses.iter().find(|(address, _)| fits(address, host)) {
+            let plain = || format!("{}:{}", entry.text("username"), entry.text("password")).into_bytes();
+            found.push(((*host).clone(), Login(stable_hash(&entry["auth"].as_str().map_or_else(plain, from_base64)))));
+        }
+    }
+    Some(found)
 }
 
 /// Whether an address in a Docker configuration stands for this host. `*` matches one label.

@@ -8,7 +8,7 @@ use crate::lower::{Lowering, at};
 
 impl Written for ClientTrouble {
     type Form = ClientTrouble;
-    const ABOUT: &'static str = "One request of a client of `sim serve` or `sim shake` meets trouble. \
+    const ABOUT: &'static str = "Injects a failure at one request of a client of `sim serve` or `sim shake`. \
         The fault waits for that request.";
     const EXAMPLES: &'static [&'static str] =
         &["{ at: 4m, client: { meets: kill, request: { verb: create, resource: pods } } }"];

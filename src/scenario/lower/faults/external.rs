@@ -16,13 +16,14 @@ use crate::units::Probability;
 pub struct ExternalTrouble {
     /// A key of `external`.
     pub host: String,
-    /// How it is down. Default "silent".
+    /// How the host is down. Default "silent", unless `latency` or `errorRate` is given: the host
+    /// then stays up. It can't be combined with them.
     #[serde(default)]
     pub down: Option<Down>,
-    /// How long it takes to answer, instead of its usual latency.
+    /// How long the host takes to respond, instead of its usual latency.
     #[serde(default)]
     pub latency: Option<file::Distribution>,
-    /// The share of requests that it answers with an error.
+    /// The share of requests that the host answers with an error.
     #[serde(default)]
     pub error_rate: Option<Probability>,
 }

@@ -10,7 +10,8 @@ impl Written for Kill {
     const ABOUT: &'static str = "\
         Kills processes (SIGKILL). They start again when the fault ends. Names: `etcd-1`, \
         `apiserver-2`, `controller-manager-1`, `scheduler-1`, `kubelet-<node>`, or the leader at \
-        that instant: `etcd-leader`, `controller-manager-leader`, `scheduler-leader`.";
+        that instant: `etcd-leader`, `controller-manager-leader`, `scheduler-leader`. On a \
+        Docker host: `engine`.";
 
     const EXAMPLES: &'static [&'static str] = &["{ at: 4m, for: 1m, kill: [etcd-leader, apiserver-1] }"];
 

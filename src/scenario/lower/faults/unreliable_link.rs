@@ -22,14 +22,14 @@ pub struct UnreliableLink {
     /// The other side. Default: all other machines.
     #[serde(default)]
     pub to: Option<Places>,
-    /// The share that is lost. Default 0%.
+    /// The share of messages that is lost. Default 0%.
     #[serde(default)]
     pub drop: Option<Probability>,
-    /// The share that arrives twice. Default 0%. Proposals that a follower forwards to the leader
-    /// never do, since each copy would be a write.
+    /// The share of messages that arrives twice. Default 0%. Proposals that a follower forwards to
+    /// the leader never do, since each copy would be a write.
     #[serde(default)]
     pub duplicate: Option<Probability>,
-    /// The share that is delayed, so that later messages overtake it. Default 0%.
+    /// The share of messages that is delayed, so that later messages overtake it. Default 0%.
     #[serde(default)]
     pub reorder: Option<Probability>,
     /// How much later second copies and delayed messages arrive. Default: exponential with a mean

@@ -3,6 +3,6 @@
 pub(super) mod commands;
 pub(super) mod dangling;
 pub(super) mod doubts;
-mod gates;
 mod keys;
+mod release;
 pub(super) mod unplaceable;

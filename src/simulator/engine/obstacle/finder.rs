@@ -13,7 +13,7 @@ use clustersim_objects::{
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::reasons::PullError;
-use clustersim_scheduler::{DEFAULT_SCHEDULER, Unfit};
+use clustersim_scheduler::{DEFAULT_SCHEDULER, Unfit, Unschedulable};
 
 use super::claims::Storage;
 use super::{LastExit, Obstacle, REJECTION_LOOP};
@@ -48,6 +48,8 @@ struct Past<'r> {
     exits: Map<(&'r Key, &'r Name), LastExit<'r>>,
     /// The latest hindrance of each pod since it was last ready.
     hindrances: Map<&'r Key, &'r Hindrance>,
+    /// The scheduler's latest reasons for each pod that it could not place.
+    rejections: Map<&'r Key, &'r str>,
     /// The warnings about each pod, with their messages, the latest last.
     warnings: Map<&'r Key, Vec<(&'r EventObject, &'r str)>>,
 }
@@ -161,7 +163,7 @@ impl<'r> Finder<'r> {
                 self.observer.get(&Key::new(Kind::StorageClass, "", &class)).is_none().then_some(class)
             })
         };
-        match Obstacle::unschedulable(&condition.message) {
+        match Obstacle::unschedulable(self.with_named_taints(pod, &condition.message)) {
             Obstacle::Unschedulable { why, .. }
                 if why.any(|it| *it == Unfit::UnboundClaim)
                     && let Some(class) = missing_class() =>
@@ -176,6 +178,16 @@ impl<'r> Finder<'r> {
             }
             other => other,
         }
+    }
+
+    /// Since 1.35, the status of a pod names no taint. The scheduler's fact still does.
+    fn with_named_taints<'m>(&'m self, pod: &Pod, message: &'m str) -> &'m str {
+        if !Unschedulable::parse(message).hides_taints() {
+            return message;
+        }
+        let past = self.past.get_or_init(|| Past::new(self.facts, self.events));
+        let key = Key::new(Kind::Pod, &pod.meta.namespace, &pod.meta.name);
+        past.rejections.get(&key).copied().unwrap_or(message)
     }
 
     /// The obstacle of a pod whose containers don't all run and serve.
@@ -263,6 +275,7 @@ impl<'r> Past<'r> {
                     past.hindrances.insert(pod, by);
                     hindered.insert((pod, container), entry);
                 }
+                What::Unschedulable { message } => _ = past.rejections.insert(pod, message),
                 What::Removed { .. } | What::PodReady { ready: true, .. } => drop(past.hindrances.remove(pod)),
                 _ => {}
             }

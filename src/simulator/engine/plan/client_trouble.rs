@@ -13,9 +13,9 @@ use super::Target;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ClientTrouble {
-    /// What happens.
+    /// The failure that the client gets.
     pub meets: Mishap,
-    /// The request to which it happens. Only `downtime` needs none.
+    /// The request that fails. Only `downtime` needs none.
     #[serde(rename = "request", default, skip_serializing_if = "Option::is_none")]
     pub on: Option<ClientRequest>,
     /// With `staleRestart`: how old the cache is.

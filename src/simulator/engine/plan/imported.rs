@@ -98,9 +98,9 @@ pub struct Demand {
     pub workload: ObjectName,
     /// The name of the container.
     pub container: String,
-    /// Thousandths of a core.
+    /// The CPU that the container needs, in thousandths of a core.
     pub cpu_milli: u64,
-    /// Bytes.
+    /// The memory that the container needs, in bytes.
     pub memory_bytes: u64,
     /// The most measurements that any of the pods has. 0 for the target of a
     /// VerticalPodAutoscaler.

@@ -19,6 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use clustersim_apiserver::ApiServer;
 use clustersim_apiserver::webhooks::outside::Registered;
 use clustersim_autoscalers::Autoscaler;
+use clustersim_base::KubernetesVersion;
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Name, Revision, SortedMap, SortedSet, Time};
 use clustersim_clients::event_writer::{EVENT, EventWriter};
@@ -49,7 +50,7 @@ use crate::engine::checks::{self, Checks, breach};
 use crate::engine::cloud::SimCloud;
 use crate::engine::external_policy::{PolicyLink, STOPPED};
 use crate::engine::plan::metrics::metric_sources;
-use crate::engine::plan::{Fault, FaultPlan, Heartbeats, Plan, Users};
+use crate::engine::plan::{Fault, FaultPlan, Heartbeats, Plan, Timings, Users};
 use crate::engine::record::Verdict;
 use crate::engine::record::recorder::Recorder;
 
@@ -86,6 +87,8 @@ pub struct Cluster {
     /// A process can't be copied, so a run with one is never forked.
     policy: Option<Arc<Mutex<PolicyLink>>>,
     kubelets: Vec<Option<Kubelet>>,
+    /// The settings with which processes start after an upgrade has begun.
+    upgraded: Option<Arc<Timings>>,
     /// One copy for all kubelets.
     kubelet_config: Arc<clustersim_kubelet::Config>,
     proxy: Option<ServiceWatcher>,
@@ -137,6 +140,15 @@ fn locked(policy: &Mutex<PolicyLink>) -> MutexGuard<'_, PolicyLink> {
 const NODE_SAMPLES_MAX: u64 = 2_000_000;
 
 impl Cluster {
+    /// Gives this release to each component that starts from now on.
+    pub fn install(&mut self, release: KubernetesVersion) {
+        let mut timings = self.plan.timings.clone();
+        timings.set_release(release);
+        self.kubelet_config = Arc::new(timings.kubelet.clone());
+        self.observer.statuses.release = release;
+        self.upgraded = Some(Arc::new(timings));
+    }
+
     /// Creates a cluster without running processes. `service_ips` has the cluster IP of each
     /// traffic source's service, in the plan's order.
     pub fn new(plan: Arc<Plan>, service_ips: &[PodIp]) -> Cluster {
@@ -171,7 +183,7 @@ impl Cluster {
         }
         let etcd_client_plans = etcd_clients(&plan);
         let mut observer = Observer::new(plan.served.is_some().then_some(EVENT));
-        observer.statuses.release = plan.timings.kubelet.version;
+        observer.statuses.release = plan.release();
         let mut checks = Checks::default();
         let drifts = plan
             .faults
@@ -193,6 +205,7 @@ impl Cluster {
             servers: (0..plan.api_servers.len()).map(|_| None).collect(),
             managers: (0..plan.managers.len()).map(|_| None).collect(),
             schedulers: (0..plan.schedulers.len()).map(|_| None).collect(),
+            upgraded: None,
             kubelet_config: Arc::new(plan.timings.kubelet.clone()),
             kubelets: (0..plan.nodes.len()).map(|_| None).collect(),
             proxy: None,
@@ -327,7 +340,7 @@ fn slot<T>(actors: &mut [Option<T>], number: u16) -> &mut Option<T> {
 impl Actors for Cluster {
     fn spawn(&mut self, address: Address, incarnation: Incarnation) {
         let stream = |purpose: &str| self.seed.stream(&format!("{address} {purpose} incarnation {incarnation}"));
-        let timings = &self.plan.timings;
+        let timings = self.upgraded.as_deref().unwrap_or(&self.plan.timings);
         let server = Address::ApiBalancer;
         match address {
             Address::Etcd(member) => {
@@ -657,6 +670,7 @@ impl Actors for Cluster {
         } else if let (Address::Manager(replica), Message::ApiRequest(request)) = (from, message) {
             let manager = self.managers[usize::from(replica.0) - 1].as_deref();
             let sent = checks::controllers::Sent {
+                release: self.upgraded.as_deref().unwrap_or(&self.plan.timings).apiserver.release,
                 now,
                 from,
                 conn,

@@ -14,6 +14,8 @@ use std::cell::LazyCell;
 use std::sync::Arc;
 
 use clustersim_apiserver::Creator;
+use clustersim_apiserver::TopologyLabels;
+use clustersim_apiserver::policies::{Forecast, MUTATING_POLICY};
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Map, Name, Order, Revision, Set, SortedMap, Term, Time};
 use clustersim_controllers::{Dependents, SteadyState, disruption, endpoint_slice, steady_states, volumes};
@@ -33,7 +35,9 @@ use crate::host::sim::SimHost;
 /// Fills the store, the machines and the container runtimes. Returns the stored objects, owners
 /// before their dependents, and the keys of the objects that admission has refused.
 pub fn preload(plan: &Plan, host: &mut SimHost) -> (Vec<Stored>, Set<Key>) {
-    let mut start = Start::new(plan);
+    let has_policies = plan.workload.iter().any(|object| object.kind() == MUTATING_POLICY);
+    let objects = if has_policies { Forecast::store(plan.workload.iter()) } else { SortedMap::new() };
+    let mut start = Start::new(plan, Forecast::new(&plan.timings.apiserver.admission, &objects));
     start.namespaces_and_classes();
     start.nodes();
     start.services();
@@ -68,6 +72,7 @@ struct Start<'a> {
     plan: &'a Plan,
     at: Time,
     creator: Creator,
+    policies: Forecast<'a>,
     refused: Set<Key>,
     controllers: Vec<SteadyState>,
     /// And all objects of kinds without a step of their own.
@@ -93,9 +98,10 @@ struct Start<'a> {
 }
 
 impl Start<'_> {
-    fn new(plan: &Plan) -> Start<'_> {
+    fn new<'a>(plan: &'a Plan, policies: Forecast<'a>) -> Start<'a> {
         let names = Seed(plan.seed).stream("names of the start");
         Start {
+            policies,
             plan,
             at: plan.start,
             creator: Creator::new(plan.timings.apiserver.clone(), plan.start, names),
@@ -117,7 +123,7 @@ impl Start<'_> {
 
     /// Creates the object of a manifest or a template, unless admission refuses it.
     fn admit(&mut self, object: &Object) -> Option<Object> {
-        let created = self.creator.create(object).ok();
+        let created = self.policies.mutated(object).and_then(|mutated| self.creator.create(&mutated).ok());
         if created.is_none() {
             self.refused.insert(object.key());
         }
@@ -153,7 +159,7 @@ impl Start<'_> {
     fn nodes(&mut self) {
         for planned in self.plan.first_nodes() {
             let shape = &planned.shape;
-            let node = clustersim_kubelet::ready_node(shape, self.plan.timings.kubelet.version, self.at);
+            let node = clustersim_kubelet::ready_node(shape, self.plan.release(), self.at);
             let status = node.status.clone();
             let Object::Node(mut node) = self.create(&node.into()) else { unreachable!("a Node was created") };
             // The node lifecycle controller has removed the taint of a new node.
@@ -296,6 +302,7 @@ impl Start<'_> {
         let nodes: Map<&Name, &NodePlan> = self.plan.nodes.iter().map(|node| (&node.shape.name, node)).collect();
         // Pods with equal conditions share one list.
         let mut last = List::default();
+        let mut topology = TopologyLabels::default();
         // A pod that its kubelet would refuse stays pending, and is refused when the run begins.
         let mut admissions: Map<Name, InitialAdmission> = Map::default();
         for ((pod, _), node) in self.pods.iter_mut().zip(placements) {
@@ -304,6 +311,7 @@ impl Start<'_> {
                 && (pod_of(pod).node.is_none()
                     || admissions.entry(node).or_default().admits(pod_of(pod), &planned.shape))
             {
+                topology.give(self.plan.release(), pod_mut(pod), &planned.shape.labels);
                 run(pod, planned, self.at, host);
                 let conditions = &mut pod_mut(pod).status.conditions;
                 conditions.share_with(&last);

@@ -7,7 +7,6 @@
 //! Invariant: each pull has exactly one result, unless its machine loses power.
 
 mod bandwidth;
-pub mod credentials;
 pub mod hosts;
 mod layers;
 pub mod log;
@@ -162,7 +161,7 @@ impl Registry {
             client,
             image: image.clone(),
             platform: store.platform().clone(),
-            logged_in: self.catalog.credentials.admit(now, puller, host(image)),
+            logged_in: !self.catalog.credentials.logins(now, puller, host(image)).is_empty(),
             local: store.manifest(image).map(|manifest| manifest.id()),
         };
         let entry = ImageTransfer {

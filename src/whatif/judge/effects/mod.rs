@@ -21,6 +21,7 @@ mod reviewers;
 mod stalls;
 mod system;
 pub(super) mod unknown;
+pub mod upgrade;
 mod webhooks;
 mod witness;
 
@@ -76,6 +77,7 @@ const EFFECTS: &[fn(&Runs) -> Ruling] = &[
     |it| budgets::contradicted(it.run).into(),
     |it| witness::judge(it.run).into(),
     |it| later_pods::judge(it.run).into(),
+    |it| upgrade::judge(it.run),
     |it| unknown::unmodelled_objects(it.run).into(),
     |it| control_plane::replaced(it.run).into(),
     |it| webhooks::unreachable_webhooks(it.run).into(),

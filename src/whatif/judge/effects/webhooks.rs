@@ -20,7 +20,7 @@ use crate::change::experiment::{Experiment, targets};
 use crate::judge::rules::{fields, policies};
 use crate::run::ObservedRun;
 use crate::state::{self, Objects};
-use clustersim_apiserver::policies::POLICY;
+use clustersim_apiserver::policies::{MUTATING_POLICY, POLICY};
 use clustersim_protocol::wire::fact::{Subject, What};
 
 /// A write that the changes make or cause.
@@ -97,12 +97,16 @@ fn unevaluated(run: &ObservedRun) -> Vec<Reviewer> {
 
 /// The policies that have decided every write of the run.
 fn evaluated(run: &ObservedRun) -> SortedSet<Key> {
-    let mut all: SortedSet<Key> =
-        policies::forecast(&run.edit()).policies.into_iter().map(|policy| policy.key).collect();
+    let edit = run.edit();
+    let forecast = policies::forecast(&edit);
+    // The simulated server mutates no subresources.
+    let mutating =
+        forecast.mutating.iter().filter(|it| it.defect().is_none() && it.matcher.sees_only_versions_of_workloads());
+    let mut all: SortedSet<Key> = forecast.policies.iter().chain(mutating).map(|policy| policy.key.clone()).collect();
     // The API server records a decision about a policy only if it has assumed an answer.
     for entry in if all.is_empty() { &[][..] } else { run.recorder().facts() } {
         if let (Subject::Object(key), What::Decided { .. }) = (&entry.fact.subject, &entry.fact.what)
-            && key.kind() == POLICY
+            && [POLICY, MUTATING_POLICY].contains(&key.kind())
         {
             all.remove(key);
         }

@@ -61,7 +61,7 @@ fn why_unprotected(
     lacking: u64,
 ) -> Explanation {
     let does = format!("the new image {}", bad.flaw.words().1);
-    let allowed = state::max_unavailable_in(run.experiment.plan.timings.kubelet.version, workload, wanted);
+    let allowed = state::max_unavailable_in(run.experiment.plan.release(), workload, wanted);
     if lacking == 0 {
         Explanation::new(format!("{does}, and no old pod ends before a new one is ready"))
     } else if state::recreates(workload) {

@@ -1,6 +1,7 @@
 //! Reports each harm in the difference of the two analyses that no other finding stands for, in the
 //! words of `sim run`. So a new kind of harm needs no judge.
 
+use crate::change::upgrade::{DOWNTIME, PAUSE};
 use crate::judge::effects::as_in_a_run;
 use clustersim_analysis::difference::{Extent, Worsening};
 use clustersim_analysis::harms::{Damage, Harm, Measure, Verdict};
@@ -110,7 +111,7 @@ pub fn blame_crashes(Merging { run, runs, difference, found }: &mut Merging) {
 
 /// False if a harm only follows from what a what-if assumes, or is judged by other means.
 fn is_evidence(run: &ObservedRun, worse: &Worsening) -> bool {
-    let Some(key) = worse.object else { return true };
+    let Some(key) = worse.object else { return !is_planned_election(run, worse) };
     if key.kind() == Kind::Pod {
         ran_unmanaged(run, key) || run.written.contains(key)
     } else if key.kind().is_finite() {
@@ -124,6 +125,14 @@ fn is_evidence(run: &ObservedRun, worse: &Worsening) -> bool {
         let is_changed = run.written.contains(key) && worse.kind.class() == Class::OtherHarm;
         (is_changed || !run.unsettled.contains(key)) && !worse.measure.is_spare_at_end
     }
+}
+
+/// An upgrade restarts each leader. That is harm only if no other has taken over by the next turn.
+fn is_planned_election(run: &ObservedRun, worse: &Worsening) -> bool {
+    let ends_in_time = |period: &Measure| period.amount.value <= (DOWNTIME + PAUSE).as_secs_f64();
+    let is_short_gap = || !worse.measure.lasts && worse.measure.periods.iter().all(ends_in_time);
+    run.experiment.question.upgrade().is_some()
+        && (worse.kind == HarmKind::LeaderChanges || (worse.kind == HarmKind::LeaderlessSeconds && is_short_gap()))
 }
 
 /// Whether the requests to a workload are measured, or the question accepts that they fail.

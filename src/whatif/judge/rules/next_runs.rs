@@ -116,7 +116,7 @@ pub fn roll_outs(edit: &Edit) -> Ruling {
     let cases = edit.altered().filter(|(key, ..)| key.kind().has_rollouts()).filter_map(|(key, old, new)| {
         let old = old.filter(|old| state::same_template(old, new))?;
         let wanted = new.as_daemon_set().map_or(new.pods(), |set| set.status.desired_number_scheduled);
-        let release = edit.experiment.plan.timings.kubelet.version;
+        let release = edit.experiment.plan.release();
         let allowed = [old, new].map(|it| state::max_unavailable_in(release, it, wanted));
         let mut found = Vec::from_iter(stopped(key, old, new));
         let is_changed = state::has_other_strategy(old, new);

@@ -1,5 +1,5 @@
-//! Finds what admission refuses after the changes. The run itself applies the
-//! ValidatingAdmissionPolicies to its own writes.
+//! Finds what admission refuses after the changes. The run itself applies the admission policies to
+//! its own writes.
 
 use clustersim_analysis::model::path_name;
 use clustersim_apiserver::policies::{Attempt, Denial, Forecast, Policy, Verdict, next_pod};
@@ -30,11 +30,12 @@ pub fn is_exempt(edit: &Edit, webhook: &Webhook, access: Access, key: &Key) -> b
     if access.kind == key.kind() {
         let old = edit.before.get(key).filter(|_| access.operation != Operation::Create);
         let new = edit.get(key).filter(|_| access.has_new_version());
-        return (old.is_some() || new.is_some()) && is_excluded(Attempt::new(access, key, new, old));
+        return (old.is_some() || new.is_some())
+            && is_excluded(Attempt::new(edit.experiment.plan.release(), access, key, new, old));
     }
     let Some(mut pod) = edit.object(key).and_then(next_pod).filter(|_| access == Access::NEW_POD) else { return false };
     pod.set_all_defaults();
-    is_excluded(Attempt::new(access, &pod.key(), Some(&pod), None))
+    is_excluded(Attempt::new(edit.experiment.plan.release(), access, &pod.key(), Some(&pod), None))
 }
 
 /// A write that may follow the changes.
@@ -58,7 +59,7 @@ impl Probe {
 /// What a changed policy refuses from now on, and the changed templates that no pod has tested.
 pub fn later_refusals(edit: &Edit) -> Vec<Finding> {
     let after = forecast(edit);
-    if after.policies.is_empty() {
+    if after.policies.is_empty() && after.mutating.is_empty() {
         return Vec::new();
     }
     let is_new = |key: &&Key| edit.get(key).is_some() && edit.get(key) != edit.old(key);
@@ -66,9 +67,9 @@ pub fn later_refusals(edit: &Edit) -> Vec<Finding> {
         let mut parts = policy.bindings.iter().map(|binding| &binding.key).chain([&policy.key]).filter(is_new);
         parts.next().is_some() || edit.written.iter().any(|key| policy.may_have_params(key))
     };
-    let changed: Vec<&Policy> = after.policies.iter().filter(is_changed).collect();
+    let changed: Vec<&Policy> = after.policies.iter().chain(&after.mutating).filter(is_changed).collect();
     let before = Forecast::new(premises(edit), edit.before);
-    let (mut found, mut doubts) = (Vec::new(), Vec::new());
+    let (mut found, mut doubts, mut mutated) = (Vec::new(), Vec::new(), Vec::new());
     for (key, stored) in edit.after.iter() {
         let (is_owned, is_written) = (stored.object.meta().controller().is_some(), edit.written.contains(key));
         let is_untested = is_written && !edit.has_new_pod(key);
@@ -83,6 +84,10 @@ pub fn later_refusals(edit: &Edit) -> Vec<Finding> {
             let (verdict, name) = (probe.ask(&after, stored), path_name(key));
             let is_meant = |policy: &Key| is_written || changed.iter().any(|it| it.key == *policy);
             doubts.extend(verdict.unknown.into_iter().filter(|(policy, _)| is_meant(policy)));
+            if probe == Probe::NextPod && !is_owned {
+                let mutators = verdict.mutators.into_iter().filter(|policy| changed.iter().any(|it| it.key == *policy));
+                mutated.extend(mutators.map(|policy| (policy, key)));
+            }
             let was_denied = |denial: &Denial| {
                 let old = edit.before.get(key).map(|old| probe.ask(&before, old)).unwrap_or_default();
                 old.denials.iter().any(|old| old.policy == denial.policy)
@@ -114,7 +119,19 @@ pub fn later_refusals(edit: &Edit) -> Vec<Finding> {
         let why = Explanation::new("its answers are not all known").unsure(&why);
         found.push(Finding::new(Class::Latent, &policy, summary, why));
     }
+    for (policy, workload) in mutated {
+        if !edit.has_new_pod(workload) && named.insert(policy.clone()) {
+            found.push(untried_mutation(&policy, workload));
+        }
+    }
     found
+}
+
+fn untried_mutation(policy: &Key, workload: &Key) -> Finding {
+    let name = path_name(workload);
+    let summary = format!("the admission policy {} changes the next pods of {name}", policy.name());
+    let why = Explanation::new("no pod was started with these changes").instead(format!("add --restart {name}"));
+    Finding::unknown(Risk::Admission, policy, summary, why)
 }
 
 /// The templates that ask for more privileges than before, in namespaces with unknown labels.

@@ -49,6 +49,25 @@ pub const POLICIES: Strategy = Strategy {
     ..POLICY_BINDINGS
 };
 
+pub const MUTATING_POLICIES: Strategy = Strategy {
+    check: |policy| {
+        policy.require("spec.matchConstraints|mutations|reinvocationPolicy");
+        let operations = "spec.matchConstraints.resourceRules[].operations[]";
+        policy.one_of(operations, &["*", "CONNECT", "CREATE", "UPDATE"]);
+        policy.each("spec.mutations[]", check_mutation);
+    },
+    ..POLICIES
+};
+
+fn check_mutation(mutation: &mut Check) {
+    for (kind, field) in [("ApplyConfiguration", "applyConfiguration"), ("JSONPatch", "jsonPatch")] {
+        let is_meant = mutation["patchType"] == kind;
+        let why = format!("must be specified when patchType is {kind}");
+        mutation.require_if(is_meant && !mutation.has(field), field, &why);
+        mutation.forbid_if(!is_meant && mutation.has(field), field, &format!("needs the patchType {kind}"));
+    }
+}
+
 /// The fields that decide when and where the simulated API server calls a webhook.
 fn check_calls(webhook: &mut Check) {
     webhook.require("name");

@@ -78,7 +78,7 @@ fn rename(event: &mut Value, from: &str, to: &str) {
 /// The group `events.k8s.io` has stricter rules.
 fn check(event: &mut Check) {
     let (subject, namespace) = (event.value.text("involvedObject.namespace"), event.text("metadata.namespace"));
-    let (has_time, is_strict) = (event.has("eventTime"), event.api_version == OTHER_VERSION.api_version);
+    let (has_time, is_strict) = (event.has("eventTime"), event.write.api_version == OTHER_VERSION.api_version);
     let matches = match subject {
         "" => namespace == "default" || (has_time && namespace == "kube-system"),
         _ => has_time || subject == namespace,
@@ -108,7 +108,7 @@ fn strict(event: &mut Check) {
         event.longest("reportingInstance|action|reason", 128);
         event.longest("message", 1024);
     }
-    if event.api_version == OTHER_VERSION.api_version {
+    if event.write.api_version == OTHER_VERSION.api_version {
         event.fixed("reportingComponent");
         event.fixed("reportingInstance");
         event.require("series.lastObservedTime");

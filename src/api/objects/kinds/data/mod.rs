@@ -22,7 +22,8 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::{LazyLock, RwLock};
 
-use clustersim_base::{Name, SortedMap};
+use clustersim_base::{KubernetesVersion, Name, SortedMap};
+use clustersim_fields::{Type, optional_kinds};
 pub use definition::Definition;
 use serde_json::{Map, Value};
 
@@ -113,7 +114,7 @@ macro_rules! built_in {
     (@cluster) => { false };
 }
 
-// The kinds of Kubernetes 1.34 without behaviour, by group.
+// The built-in kinds without behaviour. The table of types says which releases serve them.
 built_in! {
     "Binding" "bindings" "v1" namespaced [] Printer::PLAIN;
     "ConfigMap" "configmaps" "v1" namespaced ["cm"] config::CONFIG_MAP, config::CONFIG_MAPS;
@@ -122,8 +123,8 @@ built_in! {
     "PodTemplate" "podtemplates" "v1" namespaced [] workloads::POD_TEMPLATE, workloads::POD_TEMPLATES;
     "Secret" "secrets" "v1" namespaced [] config::SECRET, config::SECRETS;
     "ServiceAccount" "serviceaccounts" "v1" namespaced ["sa"] config::SERVICE_ACCOUNT;
-    "MutatingAdmissionPolicy" "mutatingadmissionpolicies" "admissionregistration.k8s.io/v1beta1" cluster [] columns::MUTATING_POLICY;
-    "MutatingAdmissionPolicyBinding" "mutatingadmissionpolicybindings" "admissionregistration.k8s.io/v1beta1" cluster [] columns::POLICY_BINDING;
+    "MutatingAdmissionPolicy" "mutatingadmissionpolicies" "admissionregistration.k8s.io/v1" cluster [] columns::MUTATING_POLICY, admission::MUTATING_POLICIES;
+    "MutatingAdmissionPolicyBinding" "mutatingadmissionpolicybindings" "admissionregistration.k8s.io/v1" cluster [] columns::POLICY_BINDING, admission::POLICY_BINDINGS;
     "MutatingWebhookConfiguration" "mutatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] columns::WEBHOOKS, admission::MUTATING_WEBHOOKS;
     "ValidatingAdmissionPolicy" "validatingadmissionpolicies" "admissionregistration.k8s.io/v1" cluster [] columns::VALIDATING_POLICY, admission::POLICIES;
     "ValidatingAdmissionPolicyBinding" "validatingadmissionpolicybindings" "admissionregistration.k8s.io/v1" cluster [] columns::POLICY_BINDING, admission::POLICY_BINDINGS;
@@ -148,6 +149,10 @@ built_in! {
     "ResourceClaim" "resourceclaims" "resource.k8s.io/v1" namespaced [] columns::RESOURCE_CLAIM, others::RESOURCE_CLAIMS;
     "ResourceClaimTemplate" "resourceclaimtemplates" "resource.k8s.io/v1" namespaced [] Printer::PLAIN, others::RESOURCE_CLAIM_TEMPLATES;
     "ResourceSlice" "resourceslices" "resource.k8s.io/v1" cluster [] columns::RESOURCE_SLICE;
+    "DeviceTaintRule" "devicetaintrules" "resource.k8s.io/v1" cluster [] Printer::PLAIN;
+    "ClusterTrustBundle" "clustertrustbundles" "certificates.k8s.io/v1" cluster [] Printer::PLAIN, others::FREELY_NAMED;
+    "PodCertificateRequest" "podcertificaterequests" "certificates.k8s.io/v1" namespaced [] Printer::PLAIN;
+    "StorageVersionMigration" "storageversionmigrations" "storagemigration.k8s.io/v1" cluster [] Printer::PLAIN;
 }
 
 impl Kind {
@@ -188,9 +193,14 @@ impl Kind {
 
     /// Whether the API server reads the objects of this built-in kind, although no controller does.
     pub fn is_read_by_admission(self) -> bool {
-        let is_configuration =
-            self.group() == "admissionregistration.k8s.io" && !self.name().starts_with("MutatingAdmission");
+        let is_configuration = self.group() == "admissionregistration.k8s.io";
         !self.is_custom() && (is_configuration || ["RuntimeClass", "ServiceAccount"].contains(&self.name()))
+    }
+
+    /// Whether a release has this kind with its default settings. Any release can have a custom
+    /// kind.
+    pub fn is_served_in(self, release: KubernetesVersion) -> bool {
+        self.is_custom() || Type::of_kind_in(release, self.api_version(), self.name()).is_some()
     }
 
     /// Whether the kind is not built in.
@@ -348,9 +358,9 @@ impl CustomKinds {
         if !group.contains('.') || name.is_empty() {
             return None;
         }
-        // A kind that a later release adds to a built-in group is stored like a custom one.
-        let is_newer = || clustersim_fields::newer::release_of_kind(api_version, name).is_some();
-        if Kind::built_in().any(|kind| kind.group() == group) && !is_newer() {
+        // An optional kind of a built-in group is stored like a custom one.
+        let is_optional = || optional_kinds::release_of(api_version, name).is_some();
+        if Kind::built_in().any(|kind| kind.group() == group) && !is_optional() {
             return None;
         }
         let key = (group.to_owned(), name.to_owned());
@@ -359,7 +369,7 @@ impl CustomKinds {
         }
         let of_karpenter = KARPENTER_KINDS.iter().find(|it| (it.0, it.1) == (group, name));
         let plural = of_karpenter.map_or_else(|| guess_plural(name), |it| it.2.to_owned());
-        let is_namespaced = of_karpenter.is_none() && !clustersim_fields::newer::is_cluster_scoped(api_version, name);
+        let is_namespaced = of_karpenter.is_none() && !optional_kinds::is_cluster_scoped(api_version, name);
         let kind = DataKind::custom(group, name, &plural, is_namespaced).map(Kind::Data)?;
         self.known.insert(key, kind);
         Some(kind)

@@ -2,12 +2,13 @@
 
 use serde_json::Value;
 
-use crate::intake::{Check, Strategy};
+use crate::intake::{Check, Strategy, lenient_address};
+use crate::kinds::service::check_first_letter;
 use crate::kinds::service::print::{endpoints_of, host_and_port, ingress_addresses, slices};
 use crate::print::look::{Look, or_none, or_unset, strings};
 use crate::print::page::{Page, line};
 use crate::print::{Printer, World, age, generic, name, three_and_more};
-use crate::validation::{dns_1035_label, dns_label, dns_subdomain, endpoint_address, ip_address};
+use crate::validation::{dns_label, dns_subdomain, not_local};
 
 pub const ENDPOINTS: Printer =
     Printer { columns: &["Name", "Endpoints", "Age"], cells: endpoints, describe: describe_endpoints };
@@ -196,7 +197,8 @@ fn check_endpoints(endpoints: &mut Check) {
     endpoints.each("subsets[]", |subset| {
         let is_empty = subset.count(&["addresses", "notReadyAddresses"]) == 0;
         subset.require_if(is_empty, "", "must specify `addresses` or `notReadyAddresses`");
-        subset.format("addresses[]|notReadyAddresses[].ip", endpoint_address);
+        subset.addresses("addresses[]|notReadyAddresses[].ip");
+        subset.format("addresses[]|notReadyAddresses[].ip", not_local);
         subset.port("ports[].port");
         if subset.list("ports").len() > 1 {
             subset.require("ports[].name");
@@ -219,9 +221,9 @@ fn host_name(host: &str) -> Option<String> {
 fn check_ingress(ingress: &mut Check) {
     let has_target = ingress.has("spec.rules") || ingress.has("spec.defaultBackend");
     ingress.refuse_if(!has_target, "spec", "either `defaultBackend` or `rules` must be specified");
-    ingress.format("spec.rules[].host", |host| match ip_address(host) {
-        None => Some("must be a DNS name, not an IP address".to_owned()),
-        Some(_) => host_name(host),
+    ingress.format("spec.rules[].host", |host| match lenient_address(host) {
+        Some(_) => Some("must be a DNS name, not an IP address".to_owned()),
+        None => host_name(host),
     });
     ingress.require("spec.rules[].http.paths");
     ingress.each("spec.rules[].http.paths[]", check_path);
@@ -260,13 +262,14 @@ fn check_backend(backend: &mut Check) {
     backend.refuse_if(ports == 2, "", "cannot set both port name & port number");
     backend.require_if(ports == 0 && backend.has("service"), "", "port name or number is required");
     backend.require("service.name");
-    backend.format("service.name", |name| dns_1035_label(name).filter(|_| !name.is_empty()));
+    backend.format("service.name", |name| dns_label(name).filter(|_| !name.is_empty()));
+    check_first_letter(backend, "service.name");
     backend.port("service.port.name|number");
 }
 
 fn check_endpoint_names(endpoints: &mut Check) {
     endpoints.each("subsets[].addresses[]|notReadyAddresses[]", |address| {
-        if endpoint_address(address.text("ip")).is_none() {
+        if not_local(address.text("ip")).is_none() {
             address.routable("ip");
         }
         address.format("hostname", dns_label);

@@ -2,12 +2,12 @@
 
 use serde_json::Value;
 
+use crate::intake::lenient_network;
 use crate::intake::paths::{each_mut, fill};
 use crate::intake::{Check, Strategy};
 use crate::print::look::{self, Look, plain, selector};
 use crate::print::page::{Page, line};
 use crate::print::{Instant, Printer, World, age, name};
-use crate::validation::{cidr, network};
 
 pub const NETWORK_POLICY: Printer = Printer { columns: &["Name", "Pod-Selector", "Age"], cells, describe };
 
@@ -108,12 +108,16 @@ fn check(policy: &mut Check) {
         peer.require_if(selectors == 0 && !has_block, "", "must specify a peer");
         peer.forbid_if(selectors > 0 && has_block, "", "may not specify both ipBlock and another peer");
         peer.label_selector("podSelector|namespaceSelector");
-        peer.format("ipBlock.cidr|except[]", cidr);
-        let Some((outer, hosts)) = network(peer.text("ipBlock.cidr")) else { return };
+        peer.cidrs("ipBlock.cidr|except[]");
+        let Some((outer, hosts)) = lenient_network(peer.text("ipBlock.cidr")) else { return };
         peer.each("ipBlock.except[]", |except| {
             let is_outside =
                 |(inner, fewer): (u128, u32)| fewer >= hosts || (inner ^ outer).leading_zeros() < 128 - hosts;
-            except.refuse_if(network(except.text("")).is_some_and(is_outside), "", "must be a strict subset of `cidr`");
+            except.refuse_if(
+                lenient_network(except.text("")).is_some_and(is_outside),
+                "",
+                "must be a strict subset of `cidr`",
+            );
         });
     });
 }

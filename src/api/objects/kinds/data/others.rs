@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::Edition;
 use crate::intake::paths::{each_mut, fill, part, put};
 use crate::intake::{Check, Strategy};
 use crate::print::look::Look;
@@ -16,9 +17,23 @@ pub const API_SERVICES: Strategy = Strategy {
         let name = format!("{}.{}", service.text("spec.version"), service.text("spec.group"));
         let why = format!("must be `spec.version+\".\"+spec.group`: \"{name}\"");
         service.refuse_if(service.text("metadata.name") != name, "metadata.name", &why);
+        if service.write.edition >= Edition::Fourth {
+            service.each("spec", check_api_service);
+        }
     },
     ..FREELY_NAMED
 };
+
+fn check_api_service(spec: &mut Check) {
+    spec.range("groupPriorityMinimum", 1..=20_000, "must be positive and less than 20000");
+    spec.range("versionPriority", 1..=1000, "must be positive and less than 1000");
+    spec.require("service.namespace|name");
+    let is_insecure = spec.flag("insecureSkipTLSVerify");
+    spec.refuse_if(is_insecure && spec.has("caBundle"), "insecureSkipTLSVerify", "may not be true with a caBundle");
+    for field in ["caBundle", "insecureSkipTLSVerify"] {
+        spec.forbid_if(spec.has(field) && !spec.has("service"), field, "local APIs may not have it");
+    }
+}
 
 pub const FLOW_SCHEMAS: Strategy = Strategy {
     complete: |schema| {

@@ -102,7 +102,11 @@ fn check_role(role: &mut Check) {
     role.each("rules[]", |rule| {
         rule.require_if(!rule.has("verbs"), "verbs", "verbs must contain at least one value");
         let (urls, has_urls) = ("nonResourceURLs", rule.has("nonResourceURLs"));
-        rule.refuse_if(has_urls && rule.kind.namespaced(), urls, "namespaced rules cannot apply to non-resource URLs");
+        rule.refuse_if(
+            has_urls && rule.write.kind.namespaced(),
+            urls,
+            "namespaced rules cannot apply to non-resource URLs",
+        );
         let is_mixed = has_urls && rule.count(&["apiGroups", "resources", "resourceNames"]) > 0;
         rule.refuse_if(is_mixed, urls, "rules cannot apply to both regular resources and non-resource URLs");
         for (field, name) in [("apiGroups", "api group"), ("resources", "resource")] {
@@ -127,7 +131,7 @@ fn complete_binding(binding: &mut Value) {
 
 fn check_binding(binding: &mut Check) {
     binding.one_of("roleRef.apiGroup", &[GROUP]);
-    binding.one_of("roleRef.kind", &["Role", "ClusterRole"][usize::from(!binding.kind.namespaced())..]);
+    binding.one_of("roleRef.kind", &["Role", "ClusterRole"][usize::from(!binding.write.kind.namespaced())..]);
     binding.require("roleRef|subjects[].name");
     binding.each("subjects[]", |subject| {
         subject.one_of("kind", &["ServiceAccount", "User", "Group"]);
@@ -135,7 +139,7 @@ fn check_binding(binding: &mut Check) {
         subject.one_of("apiGroup", &[if is_account { "" } else { GROUP }]);
         if is_account {
             subject.format("name", |name| dns_subdomain(name).filter(|_| !name.is_empty()));
-            subject.require_if(!subject.kind.namespaced() && !subject.has("namespace"), "namespace", "");
+            subject.require_if(!subject.write.kind.namespaced() && !subject.has("namespace"), "namespace", "");
         }
     });
     binding.refuse_if(binding.is_changed("roleRef"), "roleRef", "cannot change roleRef");

@@ -288,6 +288,8 @@ impl Resource for HorizontalPodAutoscaler {
         subresources: &["status"],
         in_all: true,
     };
+    /// Only some releases count them: see [`Kind::has_generation_in`].
+    const GENERATION: Option<fn(&Self, &Self) -> bool> = Some(|old, new| old.spec != new.spec);
     const STRATEGY: Strategy = strategy::STRATEGY;
     const OLDER_VERSIONS: &'static [&'static str] = &["autoscaling/v1"];
     const ONLY_FROM_USERS: bool = true;

@@ -1,9 +1,10 @@
 //! The rules for the documents of autoscalers, and their version `autoscaling/v1`, which has only
 //! the metric of CPU utilization.
 
+use clustersim_base::ReleaseRule;
 use serde_json::{Value, json};
 
-use crate::intake::paths::{part, put, take};
+use crate::intake::paths::{fill, part, put, take};
 use crate::intake::{Check, Conversion, Strategy};
 use crate::print::look::Look;
 
@@ -14,12 +15,24 @@ pub(super) const STRATEGY: Strategy = Strategy {
             (text.matches('/').count() > 1).then(|| "unexpected GroupVersion string".to_owned())
         });
     },
+    // The controller writes a status right after it has read the spec.
+    complete_in: |release, autoscaler| {
+        if release.has(ReleaseRule::HpaGeneration) && autoscaler.has("status.conditions") {
+            let generation = autoscaler.at("metadata.generation").clone();
+            fill(part(autoscaler, "status"), "observedGeneration", generation);
+        }
+    },
     check,
     other_version: Some(Conversion { api_version: "autoscaling/v1", to_stored, from_stored }),
     ..Strategy::PLAIN
 };
 
 fn check(autoscaler: &mut Check) {
+    if autoscaler.at("spec.minReplicas") == 0 {
+        let is_allowed = autoscaler.follows(ReleaseRule::ScaleToZero);
+        autoscaler.refuse_if(!is_allowed, "spec.minReplicas", "must be greater than or equal to 1");
+        autoscaler.warnings.push("spec.minReplicas: the simulated autoscaler keeps at least one pod".to_owned());
+    }
     autoscaler.one_of("spec.metrics[].type", &["ContainerResource", "External", "Object", "Pods", "Resource"]);
     autoscaler.each("spec.scaleTargetRef", |target| {
         let has_group = target.text("apiVersion").contains('/') || target["kind"] == "ReplicationController";

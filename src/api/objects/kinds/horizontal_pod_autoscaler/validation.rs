@@ -9,9 +9,13 @@ const WINDOW_MAX: u64 = 3600;
 const PERIOD_MAX: u64 = 1800;
 
 pub fn spec(spec: &AutoscalerSpec, found: &mut Vec<Violation>) {
-    // The feature gate HPAScaleToZero is off in v1.34.
-    if spec.min_replicas == Some(0) {
-        found.invalid("spec.minReplicas", 0, "must be greater than or equal to 1");
+    // Without pods, only these metrics have values.
+    let can_wake = spec.metrics.iter().any(|metric| matches!(metric.kind, MetricKind::Object | MetricKind::External));
+    if spec.min_replicas == Some(0) && !can_wake {
+        found.forbidden(
+            "spec.metrics",
+            "must specify at least one Object or External metric to support scaling to zero replicas",
+        );
     }
     if spec.max_replicas < 1 {
         found.invalid("spec.maxReplicas", spec.max_replicas, "must be greater than 0");

@@ -1,10 +1,12 @@
 //! Validation of Jobs (k/k `pkg/apis/batch/validation/validation.go`).
 
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use serde_json::json;
 
 use super::{
     CompletionMode, ExitCodeOperator, FailureAction, Job, JobSpec, PodFailurePolicyRule, PodReplacementPolicy,
 };
+use crate::Conditions;
 use crate::imported::REDACTED;
 use crate::intake::Check;
 use crate::pod::{PodTemplate, RestartPolicy};
@@ -154,7 +156,7 @@ pub(super) fn check_selector(job: &mut Check) {
 }
 
 /// Most fields can't change after the Job has been created.
-pub(super) fn update(old: &Job, new: &Job, found: &mut Vec<Violation>) {
+pub(super) fn update(old: &Job, new: &Job, release: KubernetesVersion, found: &mut Vec<Violation>) {
     let (before, after) = (&old.spec, &new.spec);
     if before.completions != after.completions {
         if !new.is_indexed() {
@@ -172,11 +174,8 @@ pub(super) fn update(old: &Job, new: &Job, found: &mut Vec<Violation>) {
         }
     };
     fixed("selector", before.selector == after.selector, json!(after.selector));
-    // The template of a Job that has never started may be moved to other nodes.
-    let has_same_template = match old.is_suspended() && old.status.start_time.is_none() {
-        true => before.template == with_placement_of(&after.template, &before.template),
-        false => before.template == after.template,
-    };
+    let has_same_template =
+        before.template == after.template || before.template == without_allowed_changes(old, &after.template, release);
     fixed("template", has_same_template, json!(after.template));
     fixed("completionMode", before.completion_mode == after.completion_mode, json!(after.completion_mode));
     fixed("podFailurePolicy", before.pod_failure_policy == after.pod_failure_policy, json!(after.pod_failure_policy));
@@ -189,17 +188,31 @@ pub(super) fn update(old: &Job, new: &Job, found: &mut Vec<Violation>) {
     fixed("successPolicy", before.success_policy == after.success_policy, json!(after.success_policy));
 }
 
-/// The template with the labels, annotations and constraints on nodes of another one.
-fn with_placement_of(template: &PodTemplate, other: &PodTemplate) -> PodTemplate {
-    let mut moved = template.clone();
-    moved.meta = other.meta.clone();
-    moved.spec.update(|spec| {
-        spec.affinity.clone_from(&other.spec.affinity);
-        spec.node_selector.clone_from(&other.spec.node_selector);
-        spec.tolerations.clone_from(&other.spec.tolerations);
-        spec.scheduling_gates.clone_from(&other.spec.scheduling_gates);
+/// The new template of a Job, with the old values in all parts that may change. While a Job waits,
+/// a queue may move it to other nodes, and in later releases give it other resources.
+fn without_allowed_changes(old: &Job, new: &PodTemplate, release: KubernetesVersion) -> PodTemplate {
+    let is_lenient = release.has(ReleaseRule::MutableSuspendedJobs);
+    let was_stopped = Conditions::is_true(&old.status.conditions, "Suspended");
+    let has_no_pods = old.status.start_time.is_none() || (is_lenient && was_stopped && old.status.active == 0);
+    let mut kept = new.clone();
+    if !old.is_suspended() || !has_no_pods {
+        return kept;
+    }
+    let old = &old.spec.template;
+    kept.meta = old.meta.clone();
+    kept.spec.update(|spec| {
+        spec.affinity.clone_from(&old.spec.affinity);
+        spec.node_selector.clone_from(&old.spec.node_selector);
+        spec.tolerations.clone_from(&old.spec.tolerations);
+        spec.scheduling_gates.clone_from(&old.spec.scheduling_gates);
+        if is_lenient {
+            let before = old.spec.containers.iter().chain(&old.spec.init_containers);
+            for (container, before) in spec.containers.iter_mut().chain(&mut spec.init_containers).zip(before) {
+                container.resources.clone_from(&before.resources);
+            }
+        }
     });
-    moved
+    kept
 }
 
 #[cfg(test)]
@@ -246,7 +259,7 @@ mod tests {
             let mut new = old(suspend);
             new.spec.template.spec.update(|spec| drop(spec.node_selector.insert("disk".into(), "ssd".into())));
             let mut found = Vec::new();
-            update(&old(suspend), &new, &mut found);
+            update(&old(suspend), &new, KubernetesVersion::V1_34, &mut found);
             found.len()
         };
         assert_eq!((changes(true), changes(false)), (0, 1));

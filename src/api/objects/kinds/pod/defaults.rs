@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use clustersim_base::Name;
+use clustersim_base::{KubernetesVersion, Name, ReleaseRule};
 use serde_json::json;
 
 use super::{Container, ContainerPort, PodSpec, Probe, PullPolicy, Resources, RestartPolicy};
@@ -27,8 +27,36 @@ impl PodSpec {
         }
         round_up(&mut self.overhead);
         if let Some(it) = &mut self.resources {
-            resources(it, whole_pod);
+            resources(it, false);
         }
+    }
+
+    /// Completes the resources of a whole pod from those of its containers, which have their
+    /// defaults (`defaultPodRequests`, and since 1.37 `DefaultPodLevelResources`).
+    pub fn default_pod_level_resources(&mut self, release: KubernetesVersion) {
+        let has_limits_rule = release.has(ReleaseRule::PodLevelLimits);
+        let is_meant = |own: &mut Resources| !own.limits.is_empty() || (has_limits_rule && !own.requests.is_empty());
+        let Some(mut own) = self.resources.take_if(is_meant) else { return };
+        let overhead = std::mem::take(&mut self.overhead);
+        let (requests, limits) = (self.requests(), self.limits());
+        self.overhead = overhead;
+        for name in ["cpu", "memory"].map(Name::new) {
+            if let Some(request) = requests.get(&name) {
+                own.requests.entry(name).or_insert(*request);
+            }
+        }
+        for (name, limit) in &own.limits {
+            own.requests.entry(name.clone()).or_insert(*limit);
+        }
+        for (name, request) in own.requests.iter().filter(|_| has_limits_rule) {
+            let mut containers = self.containers.iter().chain(&self.init_containers);
+            if let Some(limit) = limits.get(name)
+                && containers.all(|container| container.resources.limits.contains_key(name))
+            {
+                own.limits.entry(name.clone()).or_insert(*limit.max(request));
+            }
+        }
+        self.resources = Some(own);
     }
 }
 
@@ -53,7 +81,7 @@ fn container(container: &mut Container, host_network: bool, whole_pod: bool) {
 
 /// Whether the default pull policy is `Always`: the image has the tag `latest`, or neither a tag
 /// nor a digest. An invalid name has no tag (`SetDefaults_Container`).
-fn pulls_always(image: &str) -> bool {
+pub(super) fn pulls_always(image: &str) -> bool {
     let (name, has_digest) = image.split_once('@').map_or((image, false), |(name, _)| (name, true));
     let tag = name.rsplit('/').next().and_then(|last| last.split_once(':')).map(|(_, tag)| tag);
     tag.map_or(!has_digest, |tag| tag == "latest") && crate::image_reference::check(image).is_ok()
@@ -124,6 +152,22 @@ mod tests {
         let mut template = spec(manifest);
         template.set_defaults(false);
         assert!(!template.containers[0].resources.requests.contains_key("memory"));
+    }
+
+    #[test]
+    fn a_whole_pod_gets_the_requests_of_its_containers_and_since_1_37_their_limits() {
+        let container = json!({"name": "a", "image": "x", "resources": {"limits": {"cpu": "1", "memory": "1Gi"}}});
+        for (own, release, expected) in [
+            (json!({"limits": {"cpu": "4"}}), KubernetesVersion::V1_36, ("1", "Burstable")),
+            (json!({"requests": {"cpu": "2"}}), KubernetesVersion::V1_36, ("2", "Burstable")),
+            (json!({"requests": {"cpu": "2"}}), KubernetesVersion::V1_37, ("2", "Guaranteed")),
+            (json!({"requests": {"cpu": "500m"}}), KubernetesVersion::V1_37, ("500m", "Burstable")),
+        ] {
+            let mut pod = spec(json!({"containers": [container], "resources": own}));
+            pod.set_defaults(true);
+            pod.default_pod_level_resources(release);
+            assert_eq!((&*pod.requests()["cpu"].to_string(), pod.qos_class()), expected, "{own} {release}");
+        }
     }
 
     #[test]

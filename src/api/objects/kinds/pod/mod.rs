@@ -17,6 +17,7 @@ mod references;
 mod requests;
 mod resize;
 mod restart_rules;
+mod served_status;
 mod spec;
 mod start;
 mod status;
@@ -25,7 +26,7 @@ pub mod surroundings;
 mod validation;
 mod without_effect;
 
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, KubernetesVersion, Name, Time};
 pub(crate) use columns::is_over;
 pub use commands::{Commands, HookAction, TerminationMessage};
 pub(crate) use describe_template::template;
@@ -128,7 +129,7 @@ impl Resource for Pod {
         asked.unwrap_or_else(|| self.spec.grace_period_seconds())
     }
 
-    fn validate_update(&self, old: &Pod, found: &mut Vec<Violation>) {
+    fn validate_update(&self, old: &Pod, _release: KubernetesVersion, found: &mut Vec<Violation>) {
         validation::update(old, self, found);
     }
 

@@ -5,14 +5,19 @@ pub(crate) mod volumes;
 
 use std::net::Ipv4Addr;
 
+use clustersim_base::ReleaseRule;
 use serde_json::Value;
 
+use super::RESTART_ALL;
+use super::defaults::pulls_always;
+use super::served_status::complete_status;
+use crate::Kind;
 use crate::intake::paths::{each_mut, fill, mirror, part, put, set_defaults, take};
 use crate::intake::{Check, Strategy};
 use crate::node::taints;
 use crate::print::look::Look;
 use crate::validation::{
-    Violation, Violations, annotation_key, data_key, dns_label, dns_subdomain, ip_address, label_value, qualified_name,
+    Violation, Violations, annotation_key, data_key, dns_label, dns_subdomain, label_value, qualified_name,
 };
 
 const CONTAINERS: &str = "containers[]|initContainers[]";
@@ -25,6 +30,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
         each_mut(pod, "spec", &mut complete_spec);
         each_mut(pod, "status", &mut |status| mirror(status, "podIP", "podIPs", Some("ip")));
     },
+    complete_in: complete_status,
     prepare: |pod, old| _ = old.inspect(|old| admit_again(part(pod, "spec"), &old["spec"])),
     check: check_pod,
     simplify: |pod| simplify_status(part(pod, "status")),
@@ -51,6 +57,10 @@ pub(crate) fn complete_spec(spec: &mut Value) {
             part(volume, "emptyDir");
         }
         set_defaults(volume, volumes::DEFAULTS);
+        each_mut(volume, "image", &mut |image| {
+            let policy = if pulls_always(image.text("reference")) { "Always" } else { "IfNotPresent" };
+            fill(image, "pullPolicy", policy.into());
+        });
     });
 }
 
@@ -97,7 +107,7 @@ fn check_pod(pod: &mut Check) {
 
 pub(crate) fn check_template(template: &mut Check) {
     // The other kinds check their labels together with their selector.
-    if !template.kind.always_restarts() {
+    if !template.write.kind.always_restarts() {
         template.labels("metadata.labels");
     }
     for (key, _) in template.value.pairs("metadata.annotations") {
@@ -111,10 +121,13 @@ pub(crate) fn check_template(template: &mut Check) {
 fn check_spec(spec: &mut Check) {
     let pod = spec.value;
     spec.each("volumes[]", volumes::check_source);
+    if spec.write.kind == Kind::Pod || spec.follows(ReleaseRule::ImageVolumeReference) {
+        spec.require("volumes[].image.reference");
+    }
     spec.each(CONTAINERS, |container| check_container(container, pod));
     spec.format("nodeName|serviceAccountName|priorityClassName|runtimeClassName", dns_subdomain);
     spec.format("hostname|subdomain", dns_label);
-    spec.format("hostAliases[].ip", ip_address);
+    spec.addresses("hostAliases[].ip");
     spec.format("hostAliases[].hostnames[]", dns_subdomain);
     spec.format("readinessGates[].conditionType", qualified_name);
     spec.format("schedulingGates[].name", qualified_name);
@@ -144,7 +157,7 @@ fn check_dns(spec: &mut Check) {
         let why = "must provide at least one DNS nameserver when `dnsPolicy` is None";
         config.require_if(has_no_policy && servers == 0, "nameservers", why);
         config.refuse_if(servers > 3, "nameservers", "must not have more than 3 nameservers");
-        config.format("nameservers[]", ip_address);
+        config.addresses("nameservers[]");
         config.require("options[].name");
     });
 }
@@ -224,6 +237,9 @@ fn check_container(container: &mut Check, pod: &Value) {
         hook.port("httpGet|tcpSocket.port");
         check_handler(hook);
     });
+    let actions: &[&str] =
+        if container.follows(ReleaseRule::RestartAllContainers) { &["Restart", RESTART_ALL] } else { &["Restart"] };
+    container.one_of("restartPolicyRules[].action", actions);
     container.require("resizePolicy[].restartPolicy");
     container.one_of("resizePolicy[].resourceName", &["cpu", "memory"]);
     container.each("resources.claims[]", |claim| {
@@ -309,11 +325,10 @@ fn check_status(pod: &mut Check) {
         status.require("conditions[].type");
         status.format("conditions[].type", qualified_name);
         status.format("nominatedNodeName", dns_subdomain);
-        status.format("podIP", ip_address);
+        status.addresses("podIP");
         for field in ["podIPs", "hostIPs"] {
-            status.each(&format!("{field}[]"), |entry| {
-                entry.found.check_text(entry.path_of(""), entry.value.text("ip"), ip_address)
-            });
+            status.require(&format!("{field}[].ip"));
+            status.addresses(&format!("{field}[].ip"));
             let of_version_6 = status.list(field).iter().filter(|entry| entry.text("ip").contains(':')).count();
             let is_crowded = of_version_6.max(status.list(field).len() - of_version_6) > 1;
             status.refuse_if(is_crowded, field, "may specify no more than one IP for each IP family");

@@ -45,7 +45,7 @@ impl PodSpec {
         if let Some(affinity) = &self.affinity {
             check_affinity(affinity, &format!("{at}.affinity"), &mut found);
         }
-        check_volumes(self, at, &mut found);
+        check_volumes(self, at, kind, &mut found);
         found
     }
 }
@@ -102,7 +102,7 @@ fn check_toleration(toleration: &Toleration, at: &str, found: &mut Vec<Violation
 }
 
 /// Checks the volumes, and that containers only mount volumes of the pod.
-fn check_volumes(spec: &PodSpec, at: &str, found: &mut Vec<Violation>) {
+fn check_volumes(spec: &PodSpec, at: &str, kind: Kind, found: &mut Vec<Violation>) {
     for (number, volume) in spec.volumes.iter().enumerate() {
         let at = format!("{at}.volumes[{number}]");
         if volume.name.is_empty() {
@@ -120,7 +120,9 @@ fn check_volumes(spec: &PodSpec, at: &str, found: &mut Vec<Violation>) {
             1 => {}
             _ => found.forbidden(at.clone(), "may not specify more than 1 volume type"),
         }
-        if volume.persistent_volume_claim.as_ref().is_some_and(|claim| claim.claim_name.is_empty()) {
+        // A claim template may replace the volume, so the workload checks the name itself.
+        let lacks_name = volume.persistent_volume_claim.as_ref().is_some_and(|claim| claim.claim_name.is_empty());
+        if lacks_name && !kind.adds_volumes() {
             found.required(format!("{at}.persistentVolumeClaim.claimName"), "");
         }
         if let Some(ephemeral) = &volume.ephemeral {

@@ -1,6 +1,7 @@
 //! The defaults and rules of Services for the fields that no component reads (k/k
 //! `pkg/apis/core/validation`, `registry/core/service`).
 
+use clustersim_base::ReleaseRule;
 use clustersim_base::{Name, SortedSet};
 use serde_json::Value;
 
@@ -10,12 +11,12 @@ use crate::intake::paths::{each_mut, fill, part, put, take};
 use crate::intake::{Check, Strategy};
 use crate::print::look::Look;
 use crate::validation::{
-    IMMUTABLE, PORT_RANGE, Violations, cidr, dns_1035_label, dns_subdomain, endpoint_address, port_name, qualified_name,
+    IMMUTABLE, PORT_RANGE, Violations, dns_1035_label, dns_label, dns_subdomain, not_local, port_name, qualified_name,
 };
 
 pub(super) const STRATEGY: Strategy = Strategy {
     strict,
-    name_rule: dns_1035_label,
+    name_rule: dns_label,
     defaults: &[
         ("spec.type", r#""ClusterIP""#),
         ("spec.sessionAffinity", r#""None""#),
@@ -139,7 +140,15 @@ fn finish_update(_old: &Object, new: &mut Object) {
     }
 }
 
+/// In earlier releases, the name of a Service can't begin with a digit.
+pub(crate) fn check_first_letter(check: &mut Check, field: &str) {
+    if !check.follows(ReleaseRule::RelaxedServiceNames) && dns_label(check.text(field)).is_none() {
+        check.format(field, dns_1035_label);
+    }
+}
+
 fn check(service: &mut Check) {
+    check_first_letter(service, "metadata.name");
     service.each("spec", check_spec);
     let (path, is_checked) = ("spec.healthCheckNodePort", has_health_check(&service["spec"]));
     let why = "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'";
@@ -172,7 +181,8 @@ fn check_spec(spec: &mut Check) {
         spec.refuse_if(spec.list("clusterIPs").first().is_some_and(|first| first != ip), "clusterIPs", why);
         single_stack(spec);
     }
-    spec.format("externalIPs[]", endpoint_address);
+    spec.addresses("externalIPs[]");
+    spec.format("externalIPs[]", not_local);
     spec.format("ports[].targetPort", port_name);
     spec.format("ports[].appProtocol", qualified_name);
     let mut node_ports = SortedSet::new();
@@ -194,7 +204,7 @@ fn check_spec(spec: &mut Check) {
             "may only be used when `type` is 'LoadBalancer'",
         );
     }
-    spec.format("loadBalancerSourceRanges[]", |range| cidr(range.trim()));
+    spec.padded_cidrs("loadBalancerSourceRanges[]");
     let is_internal = spec.has("externalTrafficPolicy") && !is_reachable_from_outside(spec);
     spec.refuse_if(is_internal, "externalTrafficPolicy", "may only be set for externally-accessible services");
     spec.range(

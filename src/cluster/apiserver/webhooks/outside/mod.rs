@@ -21,7 +21,7 @@ pub use conversion::Converter;
 pub use registered::{Registered, warnings_of_services};
 use review::Review;
 use serde_json::Value;
-pub(crate) use writes::{Reviewed, Stage};
+pub(crate) use writes::{Reviewed, Stage, part_of};
 
 use super::{Webhook, written};
 use crate::ApiServer;

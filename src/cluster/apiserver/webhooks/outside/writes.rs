@@ -21,7 +21,7 @@ use crate::transaction::Write;
 use crate::webhooks::calls::access;
 use crate::webhooks::{Operation, Subresource};
 use crate::write::Outcome;
-use crate::{ApiServer, Refusal};
+use crate::{ApiServer, Refusal, Resource};
 
 /// The point at which a write meets the webhooks.
 #[derive(Clone)]
@@ -85,7 +85,7 @@ impl ApiServer {
         }
     }
 
-    fn write_mut(&mut self, number: u64) -> &mut Write {
+    pub(crate) fn write_mut(&mut self, number: u64) -> &mut Write {
         self.writes.get_mut(&number).expect("the write is in progress")
     }
 
@@ -200,37 +200,57 @@ impl ApiServer {
     }
 
     fn mutate_new(&mut self, number: u64, review: &mut Review) -> Result<Reviewed, Stop> {
-        let Verb::Create { object: sent } = self.writes[&number].verb.clone() else {
-            unreachable!("the write is not a create")
-        };
         if review.hooks.iter().all(|hook| !hook.webhook.is_mutating) {
             return Ok(Reviewed::Mutation);
         }
-        let mut object = Object::clone(&sent);
-        // The built-in plugins come first. They run again afterwards, for what the webhooks add.
+        let (object, draft) = self.draft_of_creation(review.began, number, &review.resource);
+        let mutated = review.mutate(draft.clone(), &Value::Null)?;
+        if mutated != draft {
+            self.create_as_mutated(review.began, number, &review.resource, object, [draft, mutated])?;
+        }
+        Ok(Reviewed::Mutation)
+    }
+
+    /// The object of a create as mutating policies and webhooks get it, and its document.
+    pub(crate) fn draft_of_creation(&mut self, now: Time, number: u64, resource: &Resource) -> (Object, Value) {
+        let Verb::Create { object: sent } = &self.writes[&number].verb else {
+            unreachable!("the write is not a create")
+        };
+        let mut object = Object::clone(sent);
+        // The built-in plugins come first. They run again afterwards, for what has been added.
         if let Object::Pod(pod) = &mut object
-            && let Ok((Object::Pod(admitted), _)) = self.created(review.began, number)
+            && let Ok((Object::Pod(admitted), _)) = self.created(now, number)
         {
             pod.spec = admitted.spec;
         }
-        let write = self.write_mut(number);
-        let mut own = SubmittedWrite::of_component(&review.resource, Part::Main);
-        let pending = write.submitted.as_deref_mut().unwrap_or(&mut own);
-        let mut draft = pending.draft_of(&object, Revision::ZERO);
+        let own = SubmittedWrite::of_component(resource, Part::Main);
+        let mut draft = self.writes[&number].submitted.as_deref().unwrap_or(&own).draft_of(&object, Revision::ZERO);
         take(part(&mut draft, "metadata"), "generation");
-        let mutated = review.mutate(draft.clone(), &Value::Null)?;
-        if mutated != draft {
-            let is_same = |(field, value): (&String, &Value)| field == "metadata" || draft[field] == *value;
-            let keeps_spec = mutated.as_object().is_some_and(|fields| fields.iter().all(is_same));
-            let mut new = pending.mutated_creation(review.began, &review.key, mutated).map_err(unreadable)?;
-            // A controller would not recognize its template with the defaults of a REST client.
-            if keeps_spec && !write.is_submitted() && object.workload().is_some() {
-                object.meta_mut().clone_from(new.meta());
-                new = Arc::new(object);
-            }
-            write.verb = Verb::Create { object: new };
+        (object, draft)
+    }
+
+    /// Replaces the object of a create by the mutated version of its draft.
+    pub(crate) fn create_as_mutated(
+        &mut self,
+        now: Time,
+        number: u64,
+        resource: &Resource,
+        mut object: Object,
+        [draft, mutated]: [Value; 2],
+    ) -> Result<(), ApiError> {
+        let write = self.write_mut(number);
+        let mut own = SubmittedWrite::of_component(resource, Part::Main);
+        let pending = write.submitted.as_deref_mut().unwrap_or(&mut own);
+        let is_same = |(field, value): (&String, &Value)| field == "metadata" || draft[field] == *value;
+        let keeps_spec = mutated.as_object().is_some_and(|fields| fields.iter().all(is_same));
+        let mut new = pending.mutated_creation(now, &write.key, mutated).map_err(unreadable)?;
+        // A controller would not recognize its template with the defaults of a REST client.
+        if keeps_spec && !write.is_submitted() && object.workload().is_some() {
+            object.meta_mut().clone_from(new.meta());
+            new = Arc::new(object);
         }
-        Ok(Reviewed::Mutation)
+        write.verb = Verb::Create { object: new };
+        Ok(())
     }
 
     fn validate_new(&mut self, number: u64, review: &mut Review) -> Result<Reviewed, Stop> {
@@ -293,7 +313,7 @@ impl ApiServer {
     }
 }
 
-fn part_of(update: &Verb) -> Part {
+pub(crate) fn part_of(update: &Verb) -> Part {
     if let Verb::Update { part, .. } | Verb::Patch { part, .. } = update { *part } else { Part::Main }
 }
 

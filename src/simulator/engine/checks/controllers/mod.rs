@@ -21,6 +21,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use clustersim_apiserver::key_of;
+use clustersim_base::KubernetesVersion;
 use clustersim_base::{Duration, Map, Name, Set, Time};
 use clustersim_objects::{
     EndpointSlice, Job, Key, Kind, Meta, Object, ObjectsByKey, OwnerReference, Phase, Pod, PodDisruptionBudget, Stored,
@@ -82,6 +83,7 @@ struct JobPods {
 
 /// A request that a controller manager sends.
 pub struct Sent<'a> {
+    pub release: KubernetesVersion,
     pub now: Time,
     pub from: Address,
     pub conn: Conn,

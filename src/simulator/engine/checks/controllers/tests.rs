@@ -48,6 +48,7 @@ impl World {
         self.requests += 1;
         let request = ApiRequest::new(self.requests, verb);
         let sent = Sent {
+            release: Default::default(),
             now: self.now,
             from: MANAGER,
             conn: CONN,

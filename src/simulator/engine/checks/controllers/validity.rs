@@ -4,6 +4,7 @@
 //! to a status. A controller could therefore store what a real API server refuses.
 
 use clustersim_apiserver::{key_of, version_after};
+use clustersim_base::KubernetesVersion;
 use clustersim_objects::intake::Intake;
 use clustersim_objects::validation::{Violation, Violations};
 use clustersim_objects::{Kind, Object};
@@ -20,8 +21,8 @@ pub(super) fn invalid_write(sent: &Sent) -> Option<Breach> {
     } else if let Verb::Update { part, .. } | Verb::Patch { part, .. } = verb {
         let current = sent.truth.get(&key)?;
         // A write that the simulated server refuses, as for a conflict, stores nothing.
-        let new = version_after(sent.now, verb, current)?;
-        of_update(&current.object, &new, *part)
+        let new = version_after(sent.release, sent.now, verb, current)?;
+        of_update(sent.release, &current.object, &new, *part)
     } else {
         return None;
     };
@@ -29,13 +30,13 @@ pub(super) fn invalid_write(sent: &Sent) -> Option<Breach> {
     Some(breach!("{} writes a version of {key} that a real API server would not store: {first}", sent.from))
 }
 
-fn of_document(object: &Object) -> Vec<Violation> {
-    Intake::new(object.kind(), None).read(&mut object.to_json()).violations
+fn of_document(release: KubernetesVersion, object: &Object) -> Vec<Violation> {
+    Intake::new(object.kind(), None, release).read(&mut object.to_json()).violations
 }
 
 /// A scenario or a dump may have an invalid template. Its controller is not to blame for the copy.
 fn of_creation(sent: &Sent, object: &Object) -> Vec<Violation> {
-    let mut found = of_document(object);
+    let mut found = of_document(sent.release, object);
     // The model takes each provisioner for a CSI driver, also one such as `rancher.io/local-path`,
     // whose name no driver can have.
     found.retain(|violation| !["spec.csi.driver", "spec.attacher"].contains(&&*violation.path));
@@ -44,7 +45,9 @@ fn of_creation(sent: &Sent, object: &Object) -> Vec<Violation> {
     }
     let meta = object.meta();
     let may_be_copied = || match meta.controller() {
-        Some(owner) => sent.owner(owner, &meta.namespace).is_none_or(|owner| !of_document(&owner.object).is_empty()),
+        Some(owner) => {
+            sent.owner(owner, &meta.namespace).is_none_or(|owner| !of_document(sent.release, &owner.object).is_empty())
+        }
         // The claims of a StatefulSet have no owner.
         None => object.kind() == Kind::PersistentVolumeClaim,
     };
@@ -52,8 +55,8 @@ fn of_creation(sent: &Sent, object: &Object) -> Vec<Violation> {
 }
 
 /// The violations that the old version did not have.
-fn of_update(old: &Object, new: &Object, part: Part) -> Vec<Violation> {
-    let mut intake = Intake::new(new.kind(), None);
+fn of_update(release: KubernetesVersion, old: &Object, new: &Object, part: Part) -> Vec<Violation> {
+    let mut intake = Intake::new(new.kind(), None, release);
     intake.is_of_status = part == Part::Status;
     let mut found = intake.update(old, new).violations;
     // An intake drops a repeated owner silently, but a typed write would keep it.
@@ -91,7 +94,10 @@ mod tests {
             (set(&["a"], 0), set(&["a", "a"], 0), Part::Main, Some("metadata.ownerReferences")),
             (set(&["a"], 0), set(&["a", "b"], 0), Part::Main, Some("metadata.ownerReferences")),
         ] {
-            assert_eq!(of_update(&old, &new, part).first().map(|violation| &*violation.path), path);
+            assert_eq!(
+                of_update(KubernetesVersion::default(), &old, &new, part).first().map(|violation| &*violation.path),
+                path
+            );
         }
     }
 }

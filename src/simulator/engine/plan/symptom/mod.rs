@@ -181,7 +181,7 @@ pub struct FailedProbe {
     pub role: ProbeRole,
     /// The class of the error.
     pub error: ProbeError,
-    /// The port that it asks. Default: none.
+    /// The port of the probe. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
     /// The ports that the container declares instead. Default: it declares that port, or none.

@@ -33,8 +33,7 @@ impl Nodes {
             agenda.extend([fault.at].into_iter().chain(fault.until).map(|at| (at, number)));
         }
         agenda.order_by_key(|entry| Reverse(*entry));
-        let ready =
-            |shape| Arc::new(clustersim_kubelet::ready_node(shape, plan.timings.kubelet.version, plan.start).into());
+        let ready = |shape| Arc::new(clustersim_kubelet::ready_node(shape, plan.release(), plan.start).into());
         Nodes {
             objects: plan.nodes.iter().map(|node| ready(&node.shape)).collect(),
             slots: plan.nodes.iter().zip(0..).map(|(node, number)| (node.machine, Slot(number))).collect(),

@@ -59,7 +59,7 @@ pub fn unknown_fields(edit: &Edit) -> Vec<Finding> {
         found.extend(doubtful_limits(edit, key, old, new));
         found.extend(doubtful_default(edit, key, old, new));
         found.extend(shared_port(key, old, new));
-        found.extend(changed_immutable(key, old, new));
+        found.extend(changed_immutable(edit, key, old, new));
     }
     found.extend(fields);
     found
@@ -253,11 +253,15 @@ fn shared_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding>
 }
 
 /// A change that a real API server refuses, in a field that no simulated component reads.
-fn changed_immutable(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+fn changed_immutable(edit: &Edit, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
     let old = old.filter(|old| old.meta().uid == new.meta().uid && !new.meta().is_deleting())?;
     // The tool deletes a hook before it creates the next one.
     let is_hook = ["helm.sh/hook", "argocd.argoproj.io/hook"].iter().any(|it| new.meta().annotation(it).is_some());
-    let change = Intake::new(key.kind(), None).forbidden_changes(old, new).into_iter().next().filter(|_| !is_hook)?;
+    let change = Intake::new(key.kind(), None, edit.experiment.plan.release())
+        .forbidden_changes(old, new)
+        .into_iter()
+        .next()
+        .filter(|_| !is_hook)?;
     let why = Explanation::new(change.to_string()).instead("create it under a new name");
     Some(Finding::new(Class::Blocked, key, format!("the change of {key} is refused"), why))
 }

@@ -1,9 +1,9 @@
 //! The defaults and rules of volume sources, which pods and PersistentVolumes share, and of mounts.
 
 use super::{POD_FIELDS, check_downward};
-use crate::Quantity;
 use crate::intake::Check;
 use crate::print::look::Look;
+use crate::{Edition, Quantity};
 
 pub(crate) const DEFAULTS: &[(&str, &str)] = &[
     ("configMap|secret|downwardAPI|projected.defaultMode", "420"),
@@ -16,6 +16,12 @@ pub(crate) const DEFAULTS: &[(&str, &str)] = &[
     ("rbd.pool", r#""rbd""#),
     ("rbd.user", r#""admin""#),
     ("rbd.keyring", r#""/etc/ceph/keyring""#),
+    ("azureDisk.cachingMode", r#""ReadWrite""#),
+    ("azureDisk.fsType", r#""ext4""#),
+    ("azureDisk.kind", r#""Shared""#),
+    ("azureDisk.readOnly", "false"),
+    ("scaleIO.storageMode", r#""ThinProvisioned""#),
+    ("scaleIO.fsType", r#""xfs""#),
 ];
 
 const MODE: &str = "must be a number between 0 and 0777 (octal), both inclusive";
@@ -38,6 +44,9 @@ pub(crate) fn check_source(volume: &mut Check) {
     for field in ["configMap.name", "secret.secretName", "hostPath.path", "nfs.server|path"] {
         volume.require(field);
     }
+    if volume.write.edition >= Edition::Fourth {
+        check_old_plugins(volume);
+    }
     // The type of a PersistentVolume has its driver.
     volume.require_if(!volume.has("capacity") && volume.at("csi.driver") == "", "csi.driver", "");
     volume.format("hostPath.path", no_backsteps);
@@ -53,6 +62,57 @@ pub(crate) fn check_source(volume: &mut Check) {
         let why = "may not specify a duration less than 10 minutes";
         source.range("serviceAccountToken.expirationSeconds", 600..=i64::MAX, why);
         check_files(source);
+    });
+}
+
+/// The fields that the volume plugins inside Kubernetes need.
+const OF_OLD_PLUGINS: [&str; 17] = [
+    "awsElasticBlockStore|cinder|portworxVolume.volumeID",
+    "azureDisk.diskName|diskURI",
+    "azureFile.secretName|shareName",
+    "cephfs|rbd.monitors",
+    "cinder|storageos.secretRef.name",
+    "flexVolume.driver",
+    "gcePersistentDisk.pdName",
+    "gitRepo.repository",
+    "glusterfs.endpoints|path",
+    "iscsi.targetPortal|iqn",
+    "local.path",
+    "photonPersistentDisk.pdID",
+    "quobyte.registry|volume",
+    "rbd.image",
+    "scaleIO.gateway|system|volumeName",
+    "storageos.volumeName",
+    "vsphereVolume.volumePath",
+];
+
+fn check_old_plugins(volume: &mut Check) {
+    for fields in OF_OLD_PLUGINS {
+        volume.require(fields);
+    }
+    volume.format("gitRepo.directory", relative_path);
+    volume.range("fc|iscsi.lun", 0..=255, "must be between 0 and 255, inclusive");
+    volume.each("azureDisk", |disk| {
+        let start = if disk["kind"] == "Managed" { "/subscriptions/" } else { "https://" };
+        let is_wrong = disk.has("diskURI") && !disk.text("diskURI").starts_with(start);
+        disk.refuse_if(is_wrong, "diskURI", &format!("must begin with {start}"));
+    });
+    volume.each("fc", |disk| {
+        let why = "must specify either targetWWNs or wwids, but not both";
+        disk.require_if(disk.count(&["targetWWNs", "wwids"]) != 1, "targetWWNs", why);
+        disk.require_if(disk.has("targetWWNs") && !disk.has("lun"), "lun", "it is required with targetWWNs");
+    });
+    volume.each("flocker", |dataset| {
+        let names = dataset.count(&["datasetName", "datasetUUID"]);
+        dataset.require_if(names != 1, "", "one of datasetName and datasetUUID is required");
+    });
+    volume.each("iscsi", |disk| {
+        let uses_chap = disk.flag("chapAuthDiscovery") || disk.flag("chapAuthSession");
+        disk.require_if(uses_chap && !disk.has("secretRef"), "secretRef", "");
+        disk.format("iqn|initiatorName", |name| {
+            let is_valid = name.is_empty() || ["iqn", "eui", "naa"].iter().any(|start| name.starts_with(start));
+            (!is_valid).then(|| "must be valid format starting with iqn, eui, or naa".to_owned())
+        });
     });
 }
 

@@ -1,4 +1,8 @@
-//! The fields, kinds and feature gates of the releases after 1.34.
+//! The fields, kinds, feature gates and rules in which the releases of Kubernetes differ.
+
+mod mutating_policies;
+mod rules;
+mod upgrade;
 
 use std::fs;
 
@@ -22,6 +26,14 @@ fn ask(new: &Value, arguments: &[&str]) -> (i32, String) {
     fs::write(folder.path().join("old.json"), deployment(json!({}), json!({})).to_string()).unwrap();
     let output = sim(folder.path(), &[arguments, &["--no-output", "--seed", "1"]].concat());
     (status(&output), format!("{}{}", printed(&output), complaints(&output)))
+}
+
+fn ask_in(release: &str, new: &Value, arguments: &[&str]) -> (i32, String) {
+    ask(new, &[arguments, &["--set", &format!("cluster.kubernetesVersion={release}")]].concat())
+}
+
+fn list(items: &[Value]) -> Value {
+    json!({ "apiVersion": "v1", "kind": "List", "items": items })
 }
 
 const RUN: [&str; 4] = ["run", "new.json", "--check", "full"];
@@ -57,12 +69,16 @@ fn a_gang_of_the_base_makes_more_replicas_unsure() {
 }
 
 #[test]
-fn a_newer_field_is_named_and_a_misspelt_one_is_still_an_error() {
+fn a_field_is_refused_before_its_release_and_named_while_its_gate_is_off() {
     let with = |field: &str| deployment(json!({}), json!({ "volumes": [{ "name": "a", "emptyDir": { field: 448 } }] }));
-    let (status, text) = ask(&with("mode"), &RUN);
-    assert!(status == 0 && text.contains("Kubernetes before 1.37 refuses it"), "{text}");
-    assert_eq!(ask(&with("mode"), &RUN).1, text);
-    assert!(ask(&with("mode"), &APPLY).1.contains("unknown-field.mode:Deployment/default/web"));
+    let (status, text) = ask_in("1.37", &with("mode"), &RUN);
+    assert!(status == 0 && text.contains("unless the feature gate EmptyDirVolumeMode is turned on"), "{text}");
+    assert_eq!(ask_in("1.37", &with("mode"), &RUN).1, text);
+    assert!(ask_in("1.37", &with("mode"), &APPLY).1.contains("unknown-field.mode:Deployment/default/web"));
+    for arguments in [RUN, APPLY] {
+        let (status, text) = ask(&with("mode"), &arguments);
+        assert!(status != 0 && text.contains("Kubernetes 1.36 has no field \"mode\" here"), "{text}");
+    }
     assert_eq!(ask(&with("mood"), &RUN).0, 2);
 }
 
@@ -94,22 +110,17 @@ fn unknown_fields_and_new_values_are_unsure_from_their_release_on_and_refused_be
 }
 
 #[test]
-fn each_newer_kind_loads() {
-    let table = fs::read_to_string("src/api/fields/newer.txt").unwrap();
+fn each_optional_kind_loads() {
+    let table = fs::read_to_string("src/api/fields/optional_kinds.txt").unwrap();
     let mut items = vec![deployment(json!({}), json!({}))];
-    for (number, line) in table.lines().skip(1).filter(|line| line.contains('/') && !line.ends_with(" 34")).enumerate()
-    {
+    for (number, line) in table.lines().skip(1).filter(|line| !line.ends_with(" 34")).enumerate() {
         let words = Vec::from_iter(line.split(' '));
         items.push(json!({ "apiVersion": words[0], "kind": words[1], "metadata": { "name": format!("a{number}") } }));
     }
-    let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
-    let (status, text) = ask(&list, &RUN);
+    let (status, text) = ask(&list(&items), &RUN);
     assert!(status == 0 && items.len() > 10, "{text}");
-    let (_, text) = ask(&list, &[&APPLY[..], &["--json"]].concat());
-    assert!(
-        text.contains("unknown-field.apiVersion:DeviceTaintRule/a") && !text.contains("apiVersion:MutatingAdm"),
-        "{text}"
-    );
+    let (_, text) = ask(&list(&items), &[&APPLY[..], &["--json"]].concat());
+    assert!(text.contains("unknown-field.apiVersion:CompositePodGroup"), "{text}");
 }
 
 fn scenario(release: &str, manifest: &Value, steps: Value, expectation: Value) -> Value {
@@ -129,7 +140,7 @@ fn a_stateful_set_updates_several_pods_at_once_only_since_1_37() {
         let bad = step("1m", "NO:NAME");
         for (steps, pods) in [(json!([bad]), left), (json!([bad, step("2m", "web:1")]), 2)] {
             let (status, text) = ask(&scenario(release, &set, steps, ready(pods)), &RUN);
-            assert!(status == 0 && text.contains("ignores maxUnavailable") == (left == 1), "{release}: {text}");
+            assert!(status == 0 && text.contains("drops the field maxUnavailable") == (left == 1), "{release}: {text}");
         }
     }
 }
