@@ -1,6 +1,6 @@
-# A policy that is not evaluated gives each pod a selector.
-# summary UNSURE
-# summary the MutatingAdmissionPolicy pin may change each Pod
+# A policy gives each pod a selector.
+# summary HARM: default/web got no ready pod
+# summary didn't match Pod's node affinity/selector
 version: 1
 name: mutating-policy
 duration: 1m
