@@ -242,8 +242,8 @@ fn rules_for(rules: &[ReleaseRule], object: &Object) -> Vec<ReleaseRule> {
     rules.iter().copied().filter(applies).collect()
 }
 
-/// Of a Deployment, the rules read only the pod spec and the keys of the labels. A scenario can
-/// have thousands of copies, and their documents would be a large part of its set-up.
+/// The rules read only the pod spec and the label keys of a Deployment. A scenario can have
+/// thousands of copies, and converting each to JSON would slow its set-up.
 fn is_copy(object: &Object, other: &Object) -> bool {
     let labels = object.pod_labels().zip(other.pod_labels());
     [object.kind(), other.kind()] == [Kind::Deployment; 2]
