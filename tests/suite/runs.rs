@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use clustersim_base::KubernetesVersion;
 use clustersim_base::{Duration, FactId, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_report::Report;
@@ -175,4 +176,12 @@ pub fn spread(spans: &[Duration]) -> String {
         }
         _ => "no values".to_owned(),
     }
+}
+
+/// The setting for the release of a real server's version, such as `v1.37.2`. A case that was never
+/// recorded has none, and gets the newest release.
+pub fn release_of(git_version: &str) -> String {
+    let minor =
+        git_version.split('.').nth(1).map_or(KubernetesVersion::NEWEST_JUDGED.minor(), |it| it.parse().unwrap());
+    format!("cluster.kubernetesVersion=1.{minor}")
 }

@@ -269,6 +269,7 @@ fn drawn_histories_agree_with_a_real_cluster_or_have_a_named_difference() {
     let (kubectl, folder) = crate::real_pods::recorder::real_cluster();
     let mut histories = Vec::from_iter(crate::runs::seeds(25).into_iter().map(generator::draw));
     record(&kubectl, &mut histories);
+    save(&histories, &folder.join("generated.jsonl.gz"));
     let accepted = super::accepted();
     let needs_to_agree = |history: &History| !accepted.contains_key(&history.seed.to_string());
 

@@ -30,10 +30,17 @@ struct Replay {
 pub fn simulate(history: &History, seed: u64, kubectl: Option<RunKubectl>) -> impl Iterator<Item = Snapshot> {
     let scenario = format!("{FOLDER}/cluster.yaml");
     let check = crate::runs::effort("cheap", "full");
-    let server = Server::start(&[&scenario, "--paused", "--check", check, "--seed", &seed.to_string()]);
+    let release = crate::runs::release_of(&history.release);
+    let server =
+        Server::start(&[&scenario, "--paused", "--check", check, "--seed", &seed.to_string(), "--set", &release]);
     let mut client = server.client();
     for class in generator::priority_classes() {
         assert!(requests::send(&mut client, "POST", "/apis/scheduling.k8s.io/v1/priorityclasses", &class));
+    }
+    // The real nodes have no region, which their pods would get as a label.
+    let without_region = json!({ "metadata": { "labels": { "topology.kubernetes.io/region": null } } });
+    for node in generator::NODES {
+        assert!(requests::send(&mut client, "PATCH", &format!("/api/v1/nodes/{node}"), &without_region));
     }
     let mut replay = Replay { server, client, kubectl, objects: Vec::new(), retries: 0 };
     let mut has_had_quota = false;

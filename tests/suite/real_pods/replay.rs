@@ -1,7 +1,5 @@
 //! Simulates a case as a client of a served run.
 
-use std::sync::LazyLock;
-
 use clustersim_base::{Duration, Time};
 use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
@@ -16,10 +14,10 @@ use super::{Case, Course, FOLDER, Step};
 const WARM_UP: Duration = Duration::from_secs(20);
 
 pub fn simulate(case: &Case, seed: u64) -> Course {
-    static PLAN: LazyLock<Plan> = LazyLock::new(|| crate::runs::load(&format!("{FOLDER}/cluster.yaml"), &[]).plan);
+    let plan = crate::runs::load(&format!("{FOLDER}/cluster.yaml"), &[&crate::runs::release_of(&case.release)]).plan;
     // Each case meets other phases of the kubelet's loops.
     let seed = clustersim_base::digest::stable_hash(&(&case.name, seed));
-    let mut run = Run::new(Plan { seed, ..PLAN.clone() }, Default::default());
+    let mut run = Run::new(Plan { seed, ..plan }, Default::default());
     let start = run.plan.start + WARM_UP + Duration::from_millis(seed % 1000);
     run.engine.actors.observer.collect_changes();
     let mut course = Course::default();
