@@ -37,7 +37,9 @@ fn a_pod_that_is_brought_up_stays_within_its_limits() {
 
 #[test]
 fn a_pod_that_runs_from_the_start_stays_within_its_limits() {
-    assert_cost(&["duration=90s"], MORE_PODS, 300, [3, 86, 4_850]);
+    assert_cost(&["duration=90s", "cluster.kubernetesVersion=1.34"], MORE_PODS, 300, [3, 86, 4_850]);
+    // Later releases give the pods of each zone their own labels.
+    assert_cost(&["duration=90s"], MORE_PODS, 300, [3, 86, 5_150]);
 }
 
 #[test]

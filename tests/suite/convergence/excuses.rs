@@ -32,8 +32,8 @@ pub enum Excuse {
     SurgeOnNodeWithPressure,
     /// A DaemonSet has left a pod behind that is meant for a node which is gone.
     OrphanForRemovedNode,
-    /// A pod that its workload has released waits for a node, and its anti-affinity keeps it from
-    /// all, because each has a pod that has replaced it.
+    /// A pod that its workload has released and the pods that have replaced it repel each other,
+    /// and need more nodes than there are. Which of them waits depends on the scheduler's order.
     OrphanRepelledByReplacements,
     /// A delayed write has registered a Node again after its machine was removed. Without a cloud,
     /// nothing deletes it, and the pods of DaemonSets stay on it.
@@ -63,7 +63,7 @@ impl Excuse {
             Some(Excuse::SurgeOnNodeWithPressure)
         } else if object["kind"] == "Pod" && is_orphan_for_removed_node(object, objects) {
             Some(Excuse::OrphanForRemovedNode)
-        } else if object["kind"] == "Pod" && is_orphan_repelled_by_all_nodes(object, objects) {
+        } else if pods.iter().any(|pod| is_repelled_beside_an_orphan(pod, objects)) {
             Some(Excuse::OrphanRepelledByReplacements)
         } else if needs_removed_machine(object, objects, facts) {
             Some(Excuse::NodeOfRemovedMachine)
@@ -142,15 +142,18 @@ fn is_orphan_for_removed_node(pod: &Value, objects: &Objects) -> bool {
     waits_for_node && objects.owner(pod).is_none() && objects.find("Node", "", node).is_none()
 }
 
-fn is_orphan_repelled_by_all_nodes(pod: &Value, objects: &Objects) -> bool {
+fn is_repelled_beside_an_orphan(pod: &Value, objects: &Objects) -> bool {
     let terms = &pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
     let app = text(terms, "/0/labelSelector/matchLabels/app");
     let repels = |node: &Value| {
         let mut on_node = objects.all("Pod").filter(|other| text(other, "/spec/nodeName") == name(node));
         on_node.any(|other| text(other, "/metadata/labels/app") == app && !has_ended(other))
     };
-    let is_waiting_orphan = text(pod, "/spec/nodeName").is_empty() && objects.owner(pod).is_none();
-    is_waiting_orphan && !app.is_empty() && objects.all("Node").all(repels)
+    let is_orphan = |other: &Value| {
+        text(other, "/metadata/labels/app") == app && !has_ended(other) && objects.owner(other).is_none()
+    };
+    let is_waiting = text(pod, "/spec/nodeName").is_empty();
+    is_waiting && !app.is_empty() && objects.all("Pod").any(is_orphan) && objects.all("Node").all(repels)
 }
 
 /// Whether this is the Node of a removed machine, a pod of a DaemonSet on it, or the DaemonSet or

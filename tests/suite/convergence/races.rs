@@ -130,7 +130,7 @@ fn the_effects_that_come_late_have_the_right_origin() {
         ("a-delayed-write-gives-a-node-a-second-pod-of-a-daemonset", deleted, 400, "pause of etcd-3"),
         ("a-new-manager-creates-a-pod-for-an-emptied-replicaset", "Removed", 200, "image of Deployment default/dep1"),
         ("a-new-manager-collects-the-replicaset-of-a-former-deployment", "Removed", 123, "delete Deployment"),
-        ("a-pod-is-deleted-before-its-slice-shows-it-ready", "Traffic", 76, "restart StatefulSet shop/sta1"),
+        ("a-pod-is-deleted-before-its-slice-shows-it-ready", "Traffic", 86, "restart StatefulSet shop/sta1"),
     ];
     for_each(&cases, |(name, kind, second, expected)| {
         let race: Race = serde_json::from_slice(&fs::read(format!("tests/races/{name}.json")).unwrap()).unwrap();

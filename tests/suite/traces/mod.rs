@@ -82,8 +82,11 @@ fn all_work_is_done_although_nodes_fail_and_return() {
 
 #[test]
 fn the_scheduler_alone_keeps_the_digest_of_the_releases() {
+    // The scheduler of those versions followed Kubernetes 1.34.
     assert_eq!(
-        simulate_plan(load("tests/regress/cases/trace.yaml", &[]).plan).digest.to_string(),
+        simulate_plan(load("tests/regress/cases/trace.yaml", &["cluster.kubernetesVersion=1.34"]).plan)
+            .digest
+            .to_string(),
         "4c3360366f83b8dc34d3091b6870b2b1"
     );
 }
