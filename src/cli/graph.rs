@@ -129,6 +129,7 @@ impl Graph {
             namespace,
             nodes: None,
             node_size: None,
+            release: None,
             demands: Some(demands),
         };
         let cluster = wanted.read()?;

@@ -195,6 +195,7 @@ impl Plan {
             namespace: None,
             nodes: self.nodes,
             node_size,
+            release: clustersim_scenario::plain::release_in(&self.set),
             demands: None,
         };
         wanted.read().or_else(|errors| {

@@ -44,8 +44,8 @@ pub struct Regress {
     /// Default: all shipped scenarios.
     #[arg(value_name = "DIR|SCENARIO")]
     scenarios: Vec<String>,
-    /// The folder of the baselines. Default: tests/baselines, which has those of the shipped
-    /// scenarios in a clone of sim's repository.
+    /// The folder of the baselines. The default is tests/baselines in a clone of sim's repository,
+    /// with those of the shipped scenarios.
     #[arg(long, value_name = "DIR", default_value = "tests/baselines", hide_default_value = true)]
     baselines: PathBuf,
     /// Record the results as the new baselines.

@@ -413,6 +413,7 @@ impl Whatif {
             namespace,
             nodes,
             node_size,
+            release: clustersim_scenario::plain::release_in(&self.set),
             demands: Some(Demands { applied: &applied, namespace, nodes, node_size, grows }),
         };
         let cluster = match base.as_ref().filter(|_| named.is_none()) {

@@ -17,7 +17,7 @@ pub enum Reach {
     Objects(fn(&Subject) -> bool),
     /// Any cluster, while its API servers or etcd are in trouble.
     TroubledControlPlane,
-    /// Only the texts, fields and requests that other programs read or send.
+    /// Only the texts, fields and requests that other programs read or send, or times of seconds.
     Clients,
 }
 
@@ -25,6 +25,8 @@ pub enum Reach {
 pub struct Subject<'o> {
     object: &'o Object,
     document: Value,
+    /// All objects of the cluster that rules read.
+    cluster: &'o [&'o Object],
 }
 
 const CONTAINERS: &str = "containers[]|initContainers[]";
@@ -87,6 +89,22 @@ impl Subject<'_> {
             || self.object.pod_labels().is_some_and(|labels| labels.keys().any(|key| is_of_topology(key)))
     }
 
+    /// Whether this PodDisruptionBudget and another one select the same pods.
+    fn shares_pods_with_budget(&self) -> bool {
+        let selects = |budget: &Object, owner: &Object| {
+            let selector = budget.as_pod_disruption_budget().and_then(|budget| budget.spec.selector.as_ref());
+            budget.meta().namespace == owner.meta().namespace
+                && selector.zip(owner.pod_labels()).is_some_and(|(selector, labels)| selector.matches(labels))
+        };
+        let mut selected = self.cluster.iter().filter(|owner| selects(self.object, owner));
+        selected.any(|owner| self.cluster.iter().filter(|budget| selects(budget, owner)).count() > 1)
+    }
+
+    /// Whether a schema of this CustomResourceDefinition has one of the formats.
+    fn has_format(&self, formats: &[&str]) -> bool {
+        self.any("spec.versions[].schema.openAPIV3Schema", &|schema| has_format(schema, formats))
+    }
+
     fn negates_namespaces(&self) -> bool {
         let is_negative = |operator: &Value| operator == "NotIn" || operator == "DoesNotExist";
         let operators = |terms| format!("{AFFINITY}.{terms}.namespaceSelector.matchExpressions[].operator");
@@ -102,10 +120,11 @@ fn has_huge_pages(amounts: &Value) -> bool {
     amounts.pairs("").iter().any(|(name, amount)| name.starts_with("hugepages-") && **amount != "0")
 }
 
-fn has_bounded_number(schema: &Value) -> bool {
-    matches!(schema.text("format"), "int32" | "float")
-        || schema.pairs("properties").iter().any(|(_, inner)| has_bounded_number(inner))
-        || ["items", "additionalProperties"].iter().any(|inner| schema.get(inner).is_some_and(has_bounded_number))
+fn has_format(schema: &Value, formats: &[&str]) -> bool {
+    let is_inside = |inner: &Value| has_format(inner, formats);
+    formats.contains(&schema.text("format"))
+        || schema.pairs("properties").iter().any(|(_, inner)| is_inside(inner))
+        || ["items", "additionalProperties"].iter().any(|inner| schema.get(inner).is_some_and(is_inside))
 }
 
 pub fn reach(rule: ReleaseRule) -> Reach {
@@ -124,6 +143,7 @@ pub fn reach(rule: ReleaseRule) -> Reach {
         | PlegOnDemandRelist
         | UnreviewedReviews
         | StableMetrics
+        | CorruptObjectErrors
         | PreemptionMessage
         | NodeNamePreFilter
         | UnusedClaimCondition
@@ -164,7 +184,8 @@ pub fn reach(rule: ReleaseRule) -> Reach {
         StrictAddresses => |it| it.has_ambiguous_address(),
         MutableSuspendedJobs => |it| it.is("Job") && it.document.flag("spec.suspend"),
         PodLevelResize | PodLevelLimits => |it| it.pods_have("resources.requests|limits"),
-        NumberFormatRanges => |it| it.any("spec.versions[].schema.openAPIV3Schema", &has_bounded_number),
+        NumberFormatRanges => |it| it.has_format(&["int32", "float"]),
+        NameFormats => |it| it.has_format(&["k8s-short-name", "k8s-long-name"]),
         MutatingAdmissionPolicy => |it| it.is("MutatingAdmissionPolicy"),
         DeviceFeatures => |it| it.needs_gate(DeviceFeatures),
         BalanceByImprovement => |it| it.containers_have("resources.requests|limits.cpu|memory"),
@@ -180,7 +201,7 @@ pub fn reach(rule: ReleaseRule) -> Reach {
         VolumeLimitScaling => |it| it.is("CSIDriver") && it.document.flag("spec.preventPodSchedulingIfMissing"),
         NegativeNamespaceSelector => |it| it.negates_namespaces(),
         StorageCapacityScoring => |it| it.is("CSIDriver") && it.document.flag("spec.storageCapacity"),
-        FirstViolatedBudget => |it| it.is("PodDisruptionBudget"),
+        FirstViolatedBudget => |it| it.is("PodDisruptionBudget") && it.shares_pods_with_budget(),
         GatedNomination => |it| it.pods_have("schedulingGates[]"),
         MaxUnavailableStatefulSet => |it| {
             it.is("StatefulSet") && it.document.at("spec.podManagementPolicy") == "Parallel"
@@ -220,10 +241,11 @@ pub fn concerned<'o>(
 ) -> SortedMap<ReleaseRule, Vec<Key>> {
     let mut found: SortedMap<ReleaseRule, Vec<Key>> = SortedMap::new();
     let mut last: Option<(&Object, Vec<ReleaseRule>)> = None;
-    for object in objects.filter(|object| is_read(object)) {
+    let cluster = Vec::from_iter(objects.filter(|object| is_read(object)));
+    for &object in &cluster {
         let own = match last.take() {
             Some((other, own)) if is_copy(object, other) => own,
-            Some(_) | None => rules_for(rules, object),
+            Some(_) | None => rules_for(rules, object, &cluster),
         };
         for rule in &own {
             let keys = found.entry(*rule).or_default();
@@ -236,8 +258,8 @@ pub fn concerned<'o>(
     found
 }
 
-fn rules_for(rules: &[ReleaseRule], object: &Object) -> Vec<ReleaseRule> {
-    let subject = Subject { object, document: object.to_json() };
+fn rules_for(rules: &[ReleaseRule], object: &Object, cluster: &[&Object]) -> Vec<ReleaseRule> {
+    let subject = Subject { object, document: object.to_json(), cluster };
     let applies = |rule: &ReleaseRule| matches!(reach(*rule), Reach::Objects(concerns) if concerns(&subject));
     rules.iter().copied().filter(applies).collect()
 }
@@ -272,6 +294,22 @@ mod tests {
     fn pod(mut spec: Value) -> Value {
         spec["containers"] = json!([{ "name": "a", "image": "a:1" }]);
         json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "a", "namespace": "default" }, "spec": spec })
+    }
+
+    #[test]
+    fn the_order_of_budgets_matters_only_if_two_select_a_pod() {
+        let budget = |name: &str, app: &str| {
+            let spec = json!({ "selector": { "matchLabels": { "app": app } } });
+            let metadata = json!({ "name": name, "namespace": "default" });
+            json!({ "apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": metadata, "spec": spec })
+        };
+        let mut web = pod(json!({}));
+        web["metadata"]["labels"] = json!({ "app": "web" });
+        for (other, expected) in [("db", 0), ("web", 2)] {
+            let all = [web.clone(), budget("a", "web"), budget("b", other)].map(|it| Object::from_json(it).unwrap());
+            let found = concerned(&[ReleaseRule::FirstViolatedBudget], all.iter());
+            assert_eq!(found.values().flatten().count(), expected, "{other}");
+        }
     }
 
     #[test]

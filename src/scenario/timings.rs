@@ -271,7 +271,7 @@ overrides! {
     SchedulerTimings for clustersim_scheduler::Config {
         /// The average request rate of the scheduler's client. Default 50/s.
         client_qps: Rate in REQUESTS => client_qps_milli,
-        /// How many requests the client may send at once above the rate of `clientQps`.  Default
+        /// How many requests the client may send at once above the rate of `clientQps`. Default
         /// 100.
         client_burst: u64 in COUNT => client_burst,
         /// How long other candidates wait after the leader's last renewal before they take over.
@@ -297,7 +297,7 @@ overrides! {
     KubeletTimings for clustersim_kubelet::Config {
         /// The average request rate of each kubelet's client. Default 50/s.
         client_qps: Rate in REQUESTS => client_qps_milli,
-        /// How many requests the client may send at once above the rate of `clientQps`.  Default
+        /// How many requests the client may send at once above the rate of `clientQps`. Default
         /// 100.
         client_burst: u64 in COUNT => client_burst,
         /// How long a node's Lease is valid. The kubelet renews it after a quarter of this time.

@@ -1,4 +1,4 @@
-"""Prints the answers about roles, tokens, reviews and certificate requests. access.txt has those of a real server."""
+"""Prints the answers about roles, tokens, reviews and certificate requests. transcripts/ has those of a real server."""
 
 import base64
 import json

@@ -21,6 +21,9 @@ VARYING = {
     r"\d{4}-\d\d-\d\dT[\d:]{8}Z": "TIME",
     r"127\.0\.0\.1:\d+": "ADDRESS",
     r'"resourceVersion": "\d+"': '"resourceVersion": "N"',
+    r"revision=\d+": "revision=N",
+    # The name of the authorizer, which the configuration of a server chooses.
+    r"rbac: RBAC": "RBAC",
     r"(kube-api-access-|generated-)\w{5}": r"\1SUFFIX",
 }
 TYPES = {"PATCH": "merge-patch+json", "APPLY": "apply-patch+yaml"}

@@ -1,4 +1,4 @@
-"""Serves webhooks on loopback, and prints their calls and the answers. webhooks.txt has those of a real server."""
+"""Serves webhooks on loopback, and prints their calls and the answers. transcripts/ has those of a real server."""
 
 import base64
 import json

@@ -120,6 +120,20 @@ fn plugins_are_merged_with_the_defaults_as_upstream_merges_them() {
 }
 
 #[test]
+fn volume_binding_takes_a_rising_shape_from_1_37_on() {
+    for (release, last, is_accepted) in [("1.37", 100, true), ("1.37", 0, false), ("1.36", 100, false)] {
+        let shape = json!([{"utilization": 0, "score": 0}, {"utilization": last, "score": 10}]);
+        let config = json!({"profiles": [{"pluginConfig": [{"name": "VolumeBinding", "args": {"shape": shape}}]}]});
+        let mut scenario = scenario_with(config, &[]);
+        scenario["cluster"]["kubernetesVersion"] = release.into();
+        let source = Source { file: "shape.json".into(), text: scenario.to_string().into_bytes(), folder: None };
+        let read = clustersim_scenario::load(&source, &[]).ok();
+        let points = read.map(|it| it.plan.timings.scheduler.profiles[0].arguments.volume_shape.clone());
+        assert_eq!(points, is_accepted.then(|| vec![(0, 0), (100, 10)]), "{release} {last}");
+    }
+}
+
+#[test]
 fn each_profile_places_its_own_pods() {
     let packing = json!({"profiles": [
         {},

@@ -95,9 +95,13 @@ rules! {
     ImpersonationStatus: V1_35, ApiServer, Followed, "filters/impersonation";
     /// The Pod Security Standards allow more to a pod that has a user namespace.
     UserNamespaceSecurity: V1_35, ApiServer, Followed, "KEP-127";
+    /// A custom resource is refused if a text lacks its format, `k8s-short-name` or
+    /// `k8s-long-name`.
+    NameFormats: V1_35, ApiServer, Followed, "validation/formats.go";
     /// A CSIDriver can have `nodeAllocatableUpdatePeriodSeconds`.
     CsiDriverOptions: V1_35, ApiServer, Named, "KEP-4876";
     /// A rejection by the scheduler says `node(s) had untolerated taint(s)`, without the taint.
+    /// Later patches of 1.34 do so too.
     TaintlessRejection: V1_35, Scheduler, Followed, "#134740";
     /// The scheduler sets `nominatedNodeName` before a binding that has to wait for volumes.
     NominationBeforeBinding: V1_35, Scheduler, Followed, "#135103";
@@ -156,7 +160,8 @@ rules! {
     BalanceByImprovement: V1_36, Scheduler, Followed, "#135573";
     /// ImageLocality counts the images of image volumes.
     ImageVolumeLocality: V1_36, Scheduler, Followed, "#130231";
-    /// More changes of pods let the scheduler try a pod again that waits for its pod affinity.
+    /// The scheduler tries a pod again when its labels change, or when a pod goes whose
+    /// anti-affinity has excluded it. Before, it waited for up to five minutes.
     AffinityQueueingHints: V1_36, Scheduler, Followed, "#135325, #135394";
     /// The controllers of ReplicaSets, StatefulSets, DaemonSets and Jobs wait until their cache has
     /// their own writes.
@@ -183,6 +188,8 @@ rules! {
     EmptyPodResources: V1_37, ApiServer, Always, "#137150";
     /// Webhooks are not asked about TokenReviews and access reviews.
     UnreviewedReviews: V1_37, ApiServer, Always, "ExcludeAdmissionWebhookVirtualResources";
+    /// A read of an object whose conversion fails is an `InternalError` about a corrupt object.
+    CorruptObjectErrors: V1_37, ApiServer, Followed, "AllowUnsafeMalformedObjectDeletion";
     /// The metrics of pods and nodes are also served in `metrics.k8s.io/v1`.
     StableMetrics: V1_37, ApiServer, Followed, "#139223";
     /// With `preventPodSchedulingIfMissing`, a CSIDriver keeps pods away from the nodes that lack
@@ -205,9 +212,10 @@ rules! {
     ImageVolumeThreshold: V1_37, Scheduler, Followed, "#138951";
     /// NodeName rejects the other nodes in PreFilter.
     NodeNamePreFilter: V1_37, Scheduler, Followed, "plugins/nodename";
-    /// VolumeBinding prefers the nodes that have the most free storage for a pod's new volumes.
+    /// VolumeBinding prefers the nodes on which a pod's claims leave the most storage free, in new
+    /// or in existing volumes.
     StorageCapacityScoring: V1_37, Scheduler, Followed, "KEP-4049";
-    /// The nomination of a pod with scheduling gates holds its room on the node.
+    /// A scheduler that starts keeps the room of a nominated pod that has scheduling gates.
     GatedNomination: V1_37, Scheduler, Followed, "#139057";
     /// A StatefulSet follows `maxUnavailable`, which has the default 1. With the policy `Parallel`,
     /// it replaces all outdated pods that are not available at once. The gate was also on from
@@ -240,7 +248,8 @@ rules! {
     LimitRangeOfResize: V1_38, ApiServer, Named, "#142171";
     /// A spread constraint with `labelSelector: {}` counts all pods of the namespace.
     EmptySpreadSelector: V1_38, Scheduler, Followed, "#141340";
-    /// Preemption respects a PodDisruptionBudget with an empty selector.
+    /// Preemption respects a PodDisruptionBudget with an empty selector, and one that selects pods
+    /// without labels.
     EmptyBudgetSelector: V1_38, Scheduler, Followed, "#141785";
     /// Volumes are detached at once from a node that was deleted.
     DetachFromDeletedNode: V1_38, Controllers, Named, "#136029";

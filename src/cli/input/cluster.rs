@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use clustersim_base::KubernetesVersion;
 use clustersim_gitops::Failure;
 use clustersim_manifest::Concern;
 use clustersim_scenario::custom_kinds::CustomKinds;
@@ -29,6 +30,8 @@ pub struct Wanted<'a> {
     pub namespace: Option<&'a str>,
     pub nodes: Option<u64>,
     pub node_size: Option<&'a Value>,
+    /// The release that `--set` gives. Manifests are checked before the other settings apply.
+    pub release: Option<KubernetesVersion>,
     /// Set if the cluster also gets what its manifests need.
     pub demands: Option<Demands<'a>>,
 }
@@ -132,9 +135,10 @@ impl Wanted<'_> {
         let Assumed { files, nodes, assumptions: assumed, faults, stand_ins } =
             self.demands.map(|demands| assumed::around(input, demands)).unwrap_or_default();
         let size = self.node_size.cloned().unwrap_or(json!({}));
+        let sets = Vec::from_iter(self.release.map(|release| format!("cluster.kubernetesVersion={release}")));
         let mut loaded = match self.demands {
-            Some(_) => plain(Target::Groups(nodes)).load_files(files, &[])?,
-            None => plain(Target::Nodes { count: self.nodes.unwrap_or(3), size }).load(&[])?,
+            Some(_) => plain(Target::Groups(nodes)).load_files(files, &sets)?,
+            None => plain(Target::Nodes { count: self.nodes.unwrap_or(3), size }).load(&sets)?,
         };
         let mut assumptions = vec![assumed_nodes(&loaded.plan)];
         assumptions.extend(loaded.assumptions.drain(..).map(|assumption| assumption.message));

@@ -41,6 +41,7 @@ impl Whatif {
             namespace: self.namespace.as_deref(),
             nodes: None,
             node_size: None,
+            release: None,
             demands: None,
         };
         let cluster = if self.context.is_some() { wanted.read_live()? } else { wanted.read()? };

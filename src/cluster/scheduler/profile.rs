@@ -48,6 +48,9 @@ pub struct Arguments {
     /// Time limit for binding a pod's volumes. It starts after the scheduler has written the
     /// bindings.
     pub volume_bind_timeout: Duration,
+    /// The score of a node by the share of storage that a pod's claims would use there. The points
+    /// are like those of [`Strategy::RequestedToCapacityRatio`].
+    pub volume_shape: Vec<(i64, i64)>,
 }
 
 impl Default for Arguments {
@@ -64,6 +67,7 @@ impl Default for Arguments {
             ignore_preferred_terms_of_existing_pods: false,
             // `defaultBindTimeoutSeconds` (v1.34, `apis/config/v1/defaults.go`).
             volume_bind_timeout: Duration::from_secs(600),
+            volume_shape: vec![(0, 10), (100, 0)],
         }
     }
 }
@@ -130,7 +134,8 @@ impl ProfileConfig {
         let default = ProfileConfig::default();
         // This argument has no effect on the choice of a node.
         let volume_bind_timeout = default.arguments.volume_bind_timeout;
-        let arguments = Arguments { volume_bind_timeout, ..self.arguments.clone() };
+        let volume_shape = default.arguments.volume_shape.clone();
+        let arguments = Arguments { volume_bind_timeout, volume_shape, ..self.arguments.clone() };
         let matters = |(plugin, _): &&(PluginId, i64)| POLICY_SCORES.contains(plugin);
         let has_default_scores = self.scores.iter().filter(matters).eq(default.scores.iter().filter(matters));
         has_default_scores && self.filters == default.filters && arguments == default.arguments

@@ -281,14 +281,16 @@ pub struct NodeAffinityArgs {
     pub added_affinity: Option<serde_json::Map<String, serde_json::Value>>,
 }
 
-/// The arguments of VolumeBinding. `shape` is refused, as kube-scheduler does without the feature
-/// gate StorageCapacityScoring.
+/// The arguments of VolumeBinding.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct VolumeBindingArgs {
     /// How many seconds the binding of a pod's volumes may take. Default 600.
     #[schemars(range(min = 0, max = 86_400))]
     pub bind_timeout_seconds: Option<u64>,
+    /// The score of a node by the share of storage that a pod's claims would use there. It needs
+    /// Kubernetes 1.37. Default: the less, the better.
+    pub shape: Vec<UtilizationShapePoint>,
 }
 
 /// The arguments of PodTopologySpread.

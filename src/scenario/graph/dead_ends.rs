@@ -3,6 +3,7 @@
 //! Healthy clusters have idle Services, and programs listen on ports that they don't declare. So
 //! each rule needs a second sign: the Service is in use, or another object nearly matches.
 
+use clustersim_apiserver::TopologyLabels;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_clients::network::routes::{Backend, INGRESS, routes_of};
 use clustersim_manifest::nearest;
@@ -15,8 +16,9 @@ use clustersim_simulator::engine::plan::symptom::{Mismatch, Symptom, Trouble};
 
 use super::Graph;
 
-/// Labels that controllers add to the pods that they create.
-pub const OF_CONTROLLERS: [&str; 9] = [
+/// The labels that a pod may get beyond those of its template: from its controller, or from its
+/// node.
+pub const ADDED_LABELS: [&str; 11] = [
     POD_INDEX_LABEL,
     "batch.kubernetes.io/controller-uid",
     "batch.kubernetes.io/job-completion-index",
@@ -26,6 +28,8 @@ pub const OF_CONTROLLERS: [&str; 9] = [
     "job-name",
     "pod-template-hash",
     POD_NAME_LABEL,
+    TopologyLabels::KEYS[0],
+    TopologyLabels::KEYS[1],
 ];
 
 /// How much of a cluster the objects are.
@@ -104,7 +108,7 @@ impl<'o> Wiring<'o> {
     /// The selector for a workload that has no Service, and whose labels differ in only one.
     fn meant_selector(&self, service: &Service) -> Option<Labels> {
         let (namespace, selector) = (&service.meta.namespace, &service.spec.selector);
-        if selector.keys().any(|label| OF_CONTROLLERS.contains(&label.as_str())) {
+        if selector.keys().any(|label| ADDED_LABELS.contains(&label.as_str())) {
             return None;
         }
         let neighbours = Vec::from_iter(self.services.values().filter(|it| it.meta.namespace == *namespace));

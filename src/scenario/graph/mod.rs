@@ -31,7 +31,7 @@ use clustersim_objects::Key;
 pub use crate::file::{Evidence, Necessity};
 pub use application::{Application, has_entries, is_exposed};
 pub use cycles::Cycle;
-pub use dead_ends::{Extent, OF_CONTROLLERS, dead_ends, is_typo};
+pub use dead_ends::{ADDED_LABELS, Extent, dead_ends, is_typo};
 pub use settings::Mention;
 pub use written::short_name;
 

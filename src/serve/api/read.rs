@@ -3,10 +3,11 @@
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use clustersim_apiserver::rest;
-use clustersim_base::{Order, Revision};
+use clustersim_base::{Order, ReleaseRule, Revision};
 use clustersim_objects::Kind;
 use clustersim_objects::Stored;
 use clustersim_objects::validation::{Flaw, Violation};
+use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb};
 use clustersim_protocol::wire::submission::Details;
 use clustersim_simulator::engine::plan::ClientVerb;
@@ -32,6 +33,22 @@ pub struct Page {
     pub metadata: Value,
 }
 
+/// The error for a stored object that can't be converted.
+fn corrupt_object(stored: &Stored, cause: &ApiError) -> ApiError {
+    let (key, revision) = (&stored.key, stored.revision);
+    let mut path = vec![key.kind().group(), key.kind().resource(), key.namespace(), key.name()];
+    path.retain(|step| !step.is_empty());
+    let why = format!(
+        "StorageError: corrupt object, Code: 7, Key: /{}, ResourceVersion: 0, \
+        AdditionalErrorMsg: object not decodable revision={}: {cause}",
+        path.join("/"),
+        revision.0
+    );
+    let error = ApiError::new(Reason::InternalError, format!("Internal error occurred: {why}"));
+    let causes = vec![Violation::new(Flaw::Unclassified, "", why)];
+    ApiError { details: Some(Box::new(Details { causes, ..Details::default() })), ..error }
+}
+
 impl Call<'_> {
     pub async fn get(&self) -> Result<Response, Failure> {
         self.admit_read(ClientVerb::Get)?;
@@ -39,7 +56,10 @@ impl Call<'_> {
         let version = options::version(&self.request.query)?;
         self.check_reached(version)?;
         let mut stored = self.stored(version != Some(0)).await?;
-        presenter.convert(std::slice::from_mut(&mut stored)).await?;
+        if let Err(error) = presenter.convert(std::slice::from_mut(&mut stored)).await {
+            let is_corrupt = self.resource.release.has(ReleaseRule::CorruptObjectErrors);
+            return Err(if is_corrupt { corrupt_object(&stored, &error) } else { error }.into());
+        }
         if self.target.subresource == Some("scale") {
             rest::check_scale(self.resource, &stored)?;
         }

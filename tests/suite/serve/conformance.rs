@@ -32,8 +32,7 @@ fn the_answers_are_those_of_a_real_api_server() {
     // The cases `watch-*` wait for timeouts, so they begin first.
     cases.sort_by(|left, right| right.cmp(left));
 
-    // The cases hold the answers of this release.
-    let server = Server::start(&["--set", "cluster.kubernetesVersion=1.34"]);
+    let server = Server::start(&[]);
     let threads = rayon::ThreadPoolBuilder::new().num_threads(12).build().unwrap();
     let failure = |(number, (name, file)): (usize, &(String, _))| {
         let case = fs::read_to_string(file).unwrap().parse().unwrap();

@@ -252,7 +252,9 @@ fn annotations_and_sim_ctl_give_behaviours() {
 
 #[test]
 fn a_running_pod_gets_another_image_other_resources_and_ephemeral_containers() {
-    let server = start();
+    // From 1.36 on, no resize is Infeasible, since the API server refuses it.
+    let server =
+        Server::start(&["--no-plots", "--paused", "--check", "full", "--set", "cluster.kubernetesVersion=1.35"]);
     pod(&server, "p", json!({ "resources": { "requests": { "cpu": "100m" } } }), json!({}));
     server.ctl(&["steady"]);
     let change = |part: &str, spec: Value| {

@@ -177,10 +177,14 @@ fn kube_scheduler_binds_and_preempts() {
 /// `tests/upstream-types/real_server.py` has recorded the answers.
 #[test]
 #[ignore = "clients: needs SIM_KUBECTL, python3 and openssl"]
-fn roles_tokens_and_webhooks_answer_in_the_words_of_a_real_server() {
-    for name in ["access", "webhooks"] {
-        let script = format!("python3 tests/serve/{name}.py | diff tests/serve/{name}.txt -");
-        passes(&[], &["bash", "-o", "pipefail", "-c", &script]);
+fn roles_tokens_webhooks_and_policies_answer_in_the_words_of_a_real_server() {
+    for folder in std::fs::read_dir("tests/serve/transcripts").unwrap().map(|entry| entry.unwrap()) {
+        let release = format!("cluster.kubernetesVersion={}", folder.file_name().display());
+        for file in std::fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path()) {
+            let name = file.file_stem().unwrap().display();
+            let script = format!("python3 tests/serve/{name}.py | diff {} -", file.display());
+            passes(&["--set", &release], &["bash", "-o", "pipefail", "-c", &script]);
+        }
     }
 }
 

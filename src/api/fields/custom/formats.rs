@@ -6,10 +6,11 @@ use std::sync::OnceLock;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clustersim_base::time::unix_nanos;
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use regex_lite::Regex;
 
 /// The formats that a pattern describes. The patterns ignore case and must match the whole text.
-const PATTERNS: [(&str, &str); 16] = [
+const PATTERNS: [(&str, &str); 18] = [
     ("bsonobjectid", r"[0-9a-f]{24}"),
     ("creditcard", r"(\d[ -]*){13,19}"),
     (
@@ -22,6 +23,8 @@ const PATTERNS: [(&str, &str); 16] = [
     ("isbn", r"([ -]*\d){9}[ -]*[\dx]|([ -]*\d){13}"),
     ("isbn10", r"([ -]*\d){9}[ -]*[\dx]"),
     ("isbn13", r"([ -]*\d){13}"),
+    ("k8slongname", r"(?-i)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*"),
+    ("k8sshortname", r"(?-i)[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?"),
     (
         "mac",
         r"[0-9a-f]{2}(([:-][0-9a-f]{2}){5}|([:-][0-9a-f]{2}){7}|([:-][0-9a-f]{2}){19})|[0-9a-f]{4}(\.[0-9a-f]{4}){2,3}",
@@ -36,6 +39,11 @@ const PATTERNS: [(&str, &str); 16] = [
 
 pub(super) fn is_known(format: &str) -> bool {
     accepts(format, "").is_some()
+}
+
+/// Whether this release checks the format in custom resources.
+pub(super) fn is_checked_in(release: KubernetesVersion, format: &str) -> bool {
+    is_known(format) && (!format.starts_with("k8s") || release.has(ReleaseRule::NameFormats))
 }
 
 /// Whether a text has the format. `None` if the API server doesn't check this format. Check digits
@@ -57,6 +65,7 @@ pub fn accepts(format: &str, text: &str) -> Option<bool> {
             (Ok(IpAddr::V6(_)), Ok(bits)) => bits <= 128,
             _ => false,
         }),
+        name @ "k8slongname" => text.len() <= 253 && has_pattern(name, text)?,
         name @ ("date" | "datetime") => has_pattern(name, text)? && is_day(),
         name @ ("uuid3" | "uuid4" | "uuid5") => {
             has_pattern("uuid", text)? && text.replace('-', "")[12..13] == name[4..]
@@ -84,6 +93,8 @@ mod tests {
             ("duration", "1h30m", "1x"),
             ("uuid4", "123e4567-e89b-42d3-a456-426614174000", "123e4567-e89b-12d3-a456-426614174000"),
             ("cidr", "10.0.0.0/8", "10.0.0.0/33"),
+            ("k8s-short-name", "3scale", "Web"),
+            ("k8s-long-name", "a.b-c", "a..b"),
             ("uri", "https://example.com/a b", "example.com"),
         ] {
             assert_eq!([accepts(format, yes), accepts(format, no)], [Some(true), Some(false)], "{format}");

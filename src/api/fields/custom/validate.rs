@@ -105,7 +105,8 @@ impl<'s> Check<'s> {
         let is_whole = value.as_f64().is_some_and(|it| value.is_i64() || it.fract() == 0.0 && it.abs() < 9.007e15);
         let fits = |it: &str| it == actual || it == "number" && value.is_number() || it == "integer" && is_whole;
         if !expected.split(',').any(fits) {
-            let format = schema["format"].as_str().filter(|it| expected == "string" && formats::is_known(it));
+            let format =
+                schema["format"].as_str().filter(|it| expected == "string" && formats::is_checked_in(self.release, it));
             let (expected, actual) = format.zip(in_go).unwrap_or((expected, actual));
             self.wrong_type(path, expected, actual);
         }
@@ -161,7 +162,10 @@ impl<'s> Check<'s> {
         {
             self.invalid(path, value, &format!("should match '{source}'"));
         }
-        if let Some(format) = schema["format"].as_str().filter(|format| formats::accepts(format, text) == Some(false)) {
+        if let Some(format) = schema["format"].as_str()
+            && formats::accepts(format, text) == Some(false)
+            && formats::is_checked_in(self.release, format)
+        {
             self.wrong_type(path, format, text);
         }
     }

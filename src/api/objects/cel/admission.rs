@@ -141,15 +141,12 @@ impl PatchType {
 const STRUCTS: [(&str, Type); 2] = [("Object{}", Type::Free), ("JSONPatch{}", Type::Named("JSONPatch"))];
 
 fn mutation(written: &Value, declared: &[(&str, Type)]) -> (PatchType, Program) {
-    if written["patchType"] != "JSONPatch" {
-        let source = written.text(PatchType::ApplyConfiguration.field());
-        return (PatchType::ApplyConfiguration, Program::new(source, declared, Some(Type::Named("Object"))).0);
-    }
-    let source = written.text(PatchType::JsonPatch.field());
-    let (program, of) = Program::new(source, declared, None);
-    let is_empty = of == Type::Of("list", Type::Free.into());
-    let wanted = Type::parse("list<JSONPatch>");
-    (PatchType::JsonPatch, if is_empty { program } else { Program::new(source, declared, Some(wanted)).0 })
+    let (patch_type, result) = if written["patchType"] == "JSONPatch" {
+        (PatchType::JsonPatch, Type::parse("list<JSONPatch>"))
+    } else {
+        (PatchType::ApplyConfiguration, Type::Named("Object"))
+    };
+    (patch_type, Program::new(written.text(patch_type.field()), declared, Some(result)).0)
 }
 
 /// The expressions of a policy.

@@ -76,7 +76,7 @@ impl Part {
         let mut values = Vec::new();
         match self {
             Part::Constant(value) => values.push(value.clone()),
-            Part::Expression(expression) => values.extend(to_json(&run(expression)?)?),
+            Part::Expression(expression) => values.extend(run(expression)?.to_json().map_err(|it| it.to_string())?),
             Part::Map(parts) => {
                 let mut fields = serde_json::Map::new();
                 for (name, part) in parts {
@@ -114,29 +114,6 @@ impl Part {
         }
         Ok(values)
     }
-}
-
-/// `None` for an empty optional.
-fn to_json(value: &Val) -> Result<Option<Value>, String> {
-    Ok(Some(match value {
-        Val::Optional(inner) => return inner.as_deref().map_or(Ok(None), to_json),
-        Val::Null => Value::Null,
-        Val::Bool(it) => (*it).into(),
-        Val::Int(it) => (*it).into(),
-        Val::Uint(it) => (*it).into(),
-        Val::Double(it) => (*it).into(),
-        Val::Str(it) => it.as_str().into(),
-        Val::List(list) => list.items.iter().filter_map(|it| to_json(it).transpose()).collect::<Result<_, _>>()?,
-        Val::Map(map) => {
-            let mut fields = serde_json::Map::new();
-            for (key, value) in &map.entries {
-                let Val::Str(key) = key else { return Err("a key is no string".to_owned()) };
-                fields.extend(to_json(value)?.map(|value| (key.to_string(), value)));
-            }
-            fields.into()
-        }
-        other => return Err(format!("JSON has no {}", other.type_name())),
-    }))
 }
 
 #[cfg(test)]

@@ -87,9 +87,11 @@ impl Val {
         Val::Optional(value.map(Arc::new))
     }
 
-    /// The value as a part of a document. An error if JSON has no such value.
-    pub fn to_json(&self) -> Evaluated<Value> {
-        Ok(match self.known()? {
+    /// The value as a part of a document, without the optionals that are empty. An error if JSON
+    /// has no such value.
+    pub fn to_json(&self) -> Evaluated<Option<Value>> {
+        Ok(Some(match self.known()? {
+            Val::Optional(inner) => return inner.as_deref().map_or(Ok(None), Val::to_json),
             Val::Null => Value::Null,
             Val::Bool(flag) => (*flag).into(),
             Val::Int(number) => (*number).into(),
@@ -97,17 +99,17 @@ impl Val {
             Val::Double(number) => (*number).into(),
             Val::Str(text) => text.as_str().into(),
             Val::Bytes(bytes) => BASE64_STANDARD.encode(bytes).into(),
-            Val::List(list) => list.items.iter().map(Val::to_json).collect::<Evaluated<_>>()?,
+            Val::List(list) => list.items.iter().filter_map(|it| it.to_json().transpose()).collect::<Evaluated<_>>()?,
             Val::Map(map) => {
                 let mut fields = serde_json::Map::new();
                 for (key, value) in &map.entries {
                     let Val::Str(key) = key else { return error("the keys of a map in an object must be strings") };
-                    fields.insert(key.to_string(), value.to_json()?);
+                    fields.extend(value.to_json()?.map(|value| (key.to_string(), value)));
                 }
                 fields.into()
             }
             other => return error(format!("a value of the type {} cannot be in an object", other.type_name())),
-        })
+        }))
     }
 
     pub fn from_json(value: &Value) -> Val {

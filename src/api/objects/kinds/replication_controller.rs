@@ -5,7 +5,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
 use super::replica_set::{ReplicaSet, ReplicaSetSpec, ReplicaSetStatus};
+use crate::Edition;
 use crate::condition::Condition;
+use crate::intake::Strategy;
 use crate::meta::{Labels, Meta, zero};
 use crate::pod::PodTemplate;
 use crate::print::look::{Look, label_set};
@@ -72,6 +74,13 @@ impl Resource for ReplicationController {
         in_all: true,
     };
     const PRINTER: Printer = Printer { columns: REPLICAS, cells, describe };
+    const STRATEGY: Strategy = Strategy {
+        check: |controller| {
+            let has_labels = controller.has("spec.selector") || controller.has("spec.template.metadata.labels");
+            controller.require_if(!has_labels && controller.write.edition >= Edition::Fourth, "spec.selector", "");
+        },
+        ..Strategy::PLAIN
+    };
     const GENERATION: Option<fn(&ReplicationController, &ReplicationController) -> bool> =
         Some(|old, new| old.spec != new.spec);
     const WORKLOAD: Option<WorkloadParts<ReplicationController>> = Some(WorkloadParts {

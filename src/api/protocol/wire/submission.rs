@@ -86,7 +86,7 @@ pub struct Details {
     pub denial: Option<Denial>,
 }
 
-/// The parts of a `Status` that the webhook which has denied a request chooses freely.
+/// The parts of a `Status` that the webhook or policy which has denied a request chooses freely.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Denial {
     pub code: u16,

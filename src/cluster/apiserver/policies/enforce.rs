@@ -9,6 +9,7 @@ use clustersim_objects::validation::Flaw;
 use clustersim_objects::{Edition, Key, Kind, Object, Stored};
 use clustersim_protocol::wire::api::Scope;
 use clustersim_protocol::wire::fact::Subject;
+use clustersim_protocol::wire::submission::Denial;
 use clustersim_protocol::wire::user::UserInfo;
 use clustersim_protocol::wire::{ApiError, Fact, Outbox, What};
 use serde_json::Value;
@@ -227,7 +228,13 @@ impl ApiServer {
         if let Some(denial) = verdict.denials.first() {
             let refusal = denial.refusal();
             let error = ApiError { reason: denial.reason, ..forbidden(&key, &refusal) };
-            let error = errors::about(error, key.kind().group(), key.kind().resource(), key.name());
+            let mut error = errors::about(error, key.kind().group(), key.kind().resource(), key.name());
+            if denial.policy.kind() == MUTATING_POLICY {
+                // A real server gives this failure the code 403, but the reason of 422.
+                let status = Denial { code: 403, reason: "Invalid".into(), has_details: true, warnings: Vec::new() };
+                error.details.get_or_insert_default().denial = Some(status);
+                error.message = refusal.to_string();
+            }
             return Err(errors::with_cause(error, Flaw::Unclassified, "", refusal.to_string()));
         }
         self.warn_client(number, verdict.warnings);

@@ -87,7 +87,7 @@ impl Policy {
             verdict.unknown.push((self.key.clone(), why));
         } else if self.spec["failurePolicy"] != "Ignore" {
             let (policy, binding) = (self.key.clone(), Some(binding.key.clone()));
-            verdict.denials.push(Denial { policy, binding, reason: Reason::Invalid, message: fault.to_string() });
+            verdict.denials.push(Denial { policy, binding, reason: Reason::Forbidden, message: fault.to_string() });
         }
     }
 }
@@ -140,7 +140,7 @@ impl Invocation<'_> {
     ) -> Result<Value, Fault> {
         let mut machine = self.machine(attempt, document);
         machine.set("namespaceObject", attempt.namespace_value());
-        let patch = program.value(&mut machine)?.to_json()?;
+        let patch = program.value(&mut machine)?.to_json()?.unwrap_or_default();
         let mut new = document.clone();
         match patch_type {
             PatchType::ApplyConfiguration => {

@@ -71,7 +71,7 @@ struct Failure {
 pub fn decide(view: &View, memory: &mut Memory) -> ScaleDecision {
     let spec = &view.autoscaler.spec;
     let current = view.size.desired;
-    let bounds = Bounds { least: spec.min_replicas.unwrap_or(1).max(1), most: spec.max_replicas };
+    let bounds = Bounds { least: spec.min_replicas.unwrap_or(1), most: spec.max_replicas };
     let mut status = view.autoscaler.status.clone();
     let now = view.now;
     set(&mut status, "AbleToScale", true, "SucceededGetScale", GOT_SCALE, now);

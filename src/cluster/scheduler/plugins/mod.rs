@@ -248,7 +248,9 @@ pub fn plugin(id: PluginId, arguments: &Arguments, release: KubernetesVersion) -
         )),
         PluginId::VolumeRestrictions => Arc::new(volume_restrictions::VolumeRestrictions),
         PluginId::NodeVolumeLimits => Arc::new(node_volume_limits::NodeVolumeLimits),
-        PluginId::VolumeBinding => Arc::new(volume_binding::VolumeBinding { release }),
+        PluginId::VolumeBinding => {
+            Arc::new(volume_binding::VolumeBinding { release, shape: arguments.volume_shape.clone() })
+        }
         PluginId::VolumeZone => Arc::new(volume_zone::VolumeZone),
         PluginId::PodTopologySpread => Arc::new(pod_topology_spread::PodTopologySpread {
             defaults: arguments.default_constraints.clone(),

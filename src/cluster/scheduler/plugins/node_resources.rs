@@ -277,7 +277,7 @@ impl Allocation<'_> {
 
 /// Interpolates the score at a utilisation (`helper.BuildBrokenLinearFunction`). Scores from 0 to
 /// 10 are scaled to 0 to 100.
-fn interpolate(shape: &[(i64, i64)], at: i64) -> i64 {
+pub(super) fn interpolate(shape: &[(i64, i64)], at: i64) -> i64 {
     let score = |score: i64| score * MAX_SCORE / 10;
     let Some(next) = shape.iter().position(|(utilisation, _)| at <= *utilisation) else {
         return shape.last().map_or(0, |(_, last)| score(*last));

@@ -7,7 +7,8 @@
 use clustersim_base::{KubernetesVersion, ReleaseRule};
 use clustersim_objects::Object;
 
-use super::{Cycle, Filter, FitResult, MAX_SCORE, Plugin, PluginId, PreFilter, Score};
+use super::node_resources::interpolate;
+use super::{Cycle, Filter, FitResult, Plugin, PluginId, PreFilter, Score};
 use crate::Unfit;
 use crate::nodes::{NodeInfo, Slot};
 use crate::pods::PodInfo;
@@ -16,6 +17,13 @@ use crate::volumes::{PodClaims, StorageUse, Volumes};
 
 pub struct VolumeBinding {
     pub release: KubernetesVersion,
+    pub shape: Vec<(i64, i64)>,
+}
+
+/// The storage that a pod's claims would use, with the scores for it.
+struct Scorer<'a> {
+    state: State<'a>,
+    shape: Vec<(i64, i64)>,
 }
 
 struct State<'a> {
@@ -47,7 +55,7 @@ impl Plugin for VolumeBinding {
         }
         let volumes = cycle.snapshot.volumes();
         let claims = volumes.claims_of(cycle.pod).ok().filter(|claims| !claims.delayed.is_empty())?;
-        Some(Box::new(State { volumes, claims }))
+        Some(Box::new(Scorer { state: State { volumes, claims }, shape: self.shape.clone() }))
     }
 
     fn never_skips_score(&self) -> bool {
@@ -97,22 +105,20 @@ fn has_inline_volume_of(pod: &PodInfo, driver: &str) -> bool {
     pod.spec().volumes.iter().any(named)
 }
 
-impl Score for State<'_> {
-    /// The share that stays free in percent, as the rounded mean over the storage classes. This is
-    /// the default `shape` of VolumeBindingArgs (`volumebinding/scorer.go`).
+impl Score for Scorer<'_> {
+    /// The rounded mean over the storage classes (`volumebinding/scorer.go`).
     fn score(&self, node: &NodeInfo) -> i64 {
-        let uses = self.volumes.use_on(&self.claims, node.node());
+        let uses = self.state.volumes.use_on(&self.state.claims, node.node());
         if uses.is_empty() {
             return 0;
         }
-        let free = |&StorageUse { requested, capacity }: &StorageUse| {
-            if capacity == 0 || requested > capacity {
-                0
-            } else {
-                MAX_SCORE - (i128::from(requested) * i128::from(MAX_SCORE) / i128::from(capacity)) as i64
-            }
-        };
-        (uses.values().map(free).sum::<i64>() as f64 / uses.len() as f64).round() as i64
+        let mut sum = 0;
+        for &StorageUse { requested, capacity } in uses.values() {
+            let is_full = capacity == 0 || requested > capacity;
+            let percent = if is_full { 100 } else { (i128::from(requested) * 100 / i128::from(capacity)) as i64 };
+            sum += interpolate(&self.shape, percent);
+        }
+        (sum as f64 / uses.len() as f64).round() as i64
     }
 }
 

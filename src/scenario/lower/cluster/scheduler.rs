@@ -2,6 +2,7 @@
 //! upstream does (`apis/config/v1/default_plugins.go`, `framework/runtime/framework.go`).
 
 use clustersim_base::{Duration, Name};
+use clustersim_base::{KubernetesVersion, ReleaseRule};
 use clustersim_manifest::{Concern, Errors, InputError, Node, Path, Syntax, Value, Warning};
 use clustersim_objects::scheduling::{self, TopologySpreadConstraint};
 use clustersim_protocol::client::LeaderTimings;
@@ -15,8 +16,8 @@ use crate::units::format_duration;
 use crate::{located, validator};
 
 /// The default plugins in upstream's order. Some have no [`PluginId`] and are only known by name:
-/// resource claims are not modelled, and the queue and binding can't be changed.
-const DEFAULTS: [&str; 19] = [
+/// the optional features of nodes are not modelled, and the queue and binding can't be changed.
+const DEFAULTS: [&str; 20] = [
     "SchedulingGates",
     "PrioritySort",
     "NodeUnschedulable",
@@ -36,6 +37,7 @@ const DEFAULTS: [&str; 19] = [
     "NodeResourcesBalancedAllocation",
     "ImageLocality",
     "DefaultBinder",
+    "NodeDeclaredFeatures",
 ];
 
 const PREEMPTION: &str = "DefaultPreemption";
@@ -56,6 +58,7 @@ struct Written<'a> {
     root: &'a Node,
     /// The path of `root` in the file. Empty if `root` is the whole file.
     base: &'a str,
+    release: KubernetesVersion,
     errors: &'a mut Errors,
     warnings: &'a mut Vec<Warning>,
 }
@@ -71,6 +74,7 @@ impl Lowering<'_> {
     /// Applies `cluster.scheduler` to the settings of the schedulers.
     pub fn scheduler(&mut self, written: &SchedulerSettings, config: &mut Config) {
         const PATH: &str = "cluster.scheduler";
+        let release = self.release;
         match (&written.config, &written.config_file) {
             (None, None) => {}
             (Some(_), Some(_)) => {
@@ -82,7 +86,7 @@ impl Lowering<'_> {
                 let Some(node) = self.root.at(&path).cloned() else { return };
                 let file = self.place(&path).0;
                 let (errors, warnings) = (&mut self.errors, &mut self.warnings);
-                Written { file: &file, root: &node, base: &path, errors, warnings }.apply(inline, config);
+                Written { file: &file, root: &node, base: &path, release, errors, warnings }.apply(inline, config);
             }
             (None, Some(name)) => {
                 let path = at(PATH, "configFile");
@@ -98,7 +102,7 @@ impl Lowering<'_> {
                 }
                 let node = documents.remove(0);
                 let (errors, warnings) = (&mut self.errors, &mut self.warnings);
-                let mut written = Written { file: &shown, root: &node, base: "", errors, warnings };
+                let mut written = Written { file: &shown, root: &node, base: "", release, errors, warnings };
                 if let Some(config_in_file) = written.read::<KubeSchedulerConfiguration>(&node, "") {
                     written.apply(&config_in_file, config);
                 }
@@ -326,8 +330,8 @@ impl Written<'_> {
                     }
                 }
                 "VolumeBinding" => {
-                    if let Some(VolumeBindingArgs { bind_timeout_seconds: Some(seconds) }) = self.read(&node, args) {
-                        arguments.volume_bind_timeout = Duration::from_secs(seconds);
+                    if let Some(read) = self.read::<VolumeBindingArgs>(&node, args) {
+                        self.volume_binding(&read, args, &mut arguments);
                     }
                 }
                 "PodTopologySpread" => {
@@ -426,6 +430,25 @@ impl Written<'_> {
                 Strategy::RequestedToCapacityRatio(shape.iter().map(|point| (point.utilization, point.score)).collect())
             }
         };
+    }
+
+    fn volume_binding(&mut self, read: &VolumeBindingArgs, path: &str, arguments: &mut Arguments) {
+        if let Some(seconds) = read.bind_timeout_seconds {
+            arguments.volume_bind_timeout = Duration::from_secs(seconds);
+        }
+        if read.shape.is_empty() {
+            return;
+        }
+        let path = at(path, "shape");
+        if !self.release.has(ReleaseRule::StorageCapacityScoring) {
+            let message = format!("VolumeBinding does not score nodes in Kubernetes {}", self.release);
+            let since = ReleaseRule::StorageCapacityScoring.since();
+            self.error(&path, message, |error| error.expecting(format!("cluster.kubernetesVersion {since} or later")));
+        } else if !read.shape.is_sorted_by(|one, next| one.utilization < next.utilization) {
+            let message = "the points are not in order".to_owned();
+            self.error(&path, message, |error| error.expecting("an increasing utilization"));
+        }
+        arguments.volume_shape = read.shape.iter().map(|point| (point.utilization, point.score)).collect();
     }
 
     fn spreading(&mut self, read: &PodTopologySpreadArgs, path: &str, arguments: &mut Arguments) {

@@ -13,7 +13,7 @@ use clustersim_simulator::engine::plan::{Action, FaultPlan, LookupOf, Step};
 
 use super::doubts::Doubt;
 use crate::file;
-use crate::graph::OF_CONTROLLERS;
+use crate::graph::ADDED_LABELS;
 use crate::lower::Lowering;
 
 /// The pods and workloads of a scenario, with an index of the labels of their pods.
@@ -62,7 +62,7 @@ impl Lowering<'_> {
                 },
                 _ => continue,
             };
-            if is_idle && !selector.iter().any(|(key, _)| OF_CONTROLLERS.contains(&&**key)) {
+            if is_idle && !selector.iter().any(|(key, _)| ADDED_LABELS.contains(&&**key)) {
                 let name = Reference::to(key);
                 let wanted = wanted(selector, key.namespace(), &pods);
                 let message = format!("the selector of {name} matches no pod: {wanted}");

@@ -22,20 +22,18 @@ impl Lowering<'_> {
         let lacking = Vec::from_iter(ReleaseRule::ALL.iter().copied().filter(is_lacking));
         for (rule, keys) in concerned(&lacking, plan.manifests()) {
             let objects = some_of(keys.iter().map(Reference::to));
-            self.assume(
-                PATH,
-                format!("a rule of Kubernetes {} makes no difference to {objects}: {}", rule.since(), rule.text()),
-            );
+            self.assume(PATH, unsimulated(rule, &objects));
         }
         if plan.faults.iter().any(|fault| can_delay_watches(plan, fault)) {
             for rule in lacking.into_iter().filter(|rule| matches!(reach(*rule), Reach::TroubledControlPlane)) {
-                self.assume(
-                    PATH,
-                    format!("a rule of Kubernetes {} makes no difference: {}", rule.since(), rule.text()),
-                );
+                self.assume(PATH, unsimulated(rule, "the faults of API servers"));
             }
         }
     }
+}
+
+fn unsimulated(rule: ReleaseRule, concerned: &str) -> String {
+    format!("a rule of Kubernetes {} is not simulated, and may matter for {concerned}: {}", rule.since(), rule.text())
 }
 
 /// Says which rules a release follows that no real program has judged.

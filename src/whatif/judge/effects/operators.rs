@@ -5,7 +5,7 @@ use clustersim_analysis::model::path_name;
 use clustersim_base::{Name, SortedMap};
 use clustersim_objects::{Key, Object};
 use clustersim_scenario::custom_kinds::{Row, STANDS_FOR};
-use clustersim_scenario::graph::OF_CONTROLLERS;
+use clustersim_scenario::graph::ADDED_LABELS;
 use clustersim_simulator::engine::plan::imported::{CustomController, ObjectName};
 
 use super::Explanation;
@@ -62,7 +62,7 @@ pub fn may_move_label(run: &ObservedRun, selecting: &Key) -> Option<String> {
             let controller = pod.meta().controller().and_then(|owner| owner.key(selecting.namespace()));
             let Some(template) = controller.and_then(|key| run.old(&key)?.pod_labels()) else { continue };
             let is_added = |(label, value): &&(&Name, &Name)| {
-                template.get(*label) != Some(*value) && !OF_CONTROLLERS.contains(&label.as_str())
+                template.get(*label) != Some(*value) && !ADDED_LABELS.contains(&label.as_str())
             };
             if let Some((label, value)) = labels.iter().find(is_added).filter(|_| old.covers(pod)) {
                 let name = path_name(workload);

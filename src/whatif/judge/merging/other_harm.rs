@@ -1,7 +1,7 @@
 //! Reports each harm in the difference of the two analyses that no other finding stands for, in the
 //! words of `sim run`. So a new kind of harm needs no judge.
 
-use crate::change::upgrade::{DOWNTIME, PAUSE};
+use crate::change::upgrade::{DOWNTIME, PAUSE, control_plane_turns};
 use crate::judge::effects::as_in_a_run;
 use clustersim_analysis::difference::{Extent, Worsening};
 use clustersim_analysis::harms::{Damage, Harm, Measure, Verdict};
@@ -127,12 +127,18 @@ fn is_evidence(run: &ObservedRun, worse: &Worsening) -> bool {
     }
 }
 
-/// An upgrade restarts each leader. That is harm only if no other has taken over by the next turn.
+/// Each turn of an upgrade may restart a leader. That is harm only if no other has taken over by
+/// the next turn, or if etcd has more elections than turns.
 fn is_planned_election(run: &ObservedRun, worse: &Worsening) -> bool {
+    if run.experiment.question.upgrade().is_none() {
+        return false;
+    }
+    let measure = &worse.measure;
+    if worse.kind == HarmKind::LeaderChanges {
+        return measure.amount.value <= control_plane_turns(&run.experiment.plan).len() as f64;
+    }
     let ends_in_time = |period: &Measure| period.amount.value <= (DOWNTIME + PAUSE).as_secs_f64();
-    let is_short_gap = || !worse.measure.lasts && worse.measure.periods.iter().all(ends_in_time);
-    run.experiment.question.upgrade().is_some()
-        && (worse.kind == HarmKind::LeaderChanges || (worse.kind == HarmKind::LeaderlessSeconds && is_short_gap()))
+    worse.kind == HarmKind::LeaderlessSeconds && !measure.lasts && measure.periods.iter().all(ends_in_time)
 }
 
 /// Whether the requests to a workload are measured, or the question accepts that they fail.

@@ -31,7 +31,8 @@ fn check(autoscaler: &mut Check) {
     if autoscaler.at("spec.minReplicas") == 0 {
         let is_allowed = autoscaler.follows(ReleaseRule::ScaleToZero);
         autoscaler.refuse_if(!is_allowed, "spec.minReplicas", "must be greater than or equal to 1");
-        autoscaler.warnings.push("spec.minReplicas: the simulated autoscaler keeps at least one pod".to_owned());
+        let gap = "the simulated autoscaler also scales up a workload that someone else has scaled to 0";
+        autoscaler.warnings.push(format!("spec.minReplicas: {gap}"));
     }
     autoscaler.one_of("spec.metrics[].type", &["ContainerResource", "External", "Object", "Pods", "Resource"]);
     autoscaler.each("spec.scaleTargetRef", |target| {

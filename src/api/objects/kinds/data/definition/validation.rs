@@ -7,6 +7,7 @@ use clustersim_base::SortedSet;
 use clustersim_fields::custom;
 use serde_json::{Map, Value, json};
 
+use crate::Edition;
 use crate::intake::paths::{each_mut, part, set_defaults, take};
 use crate::intake::{Check, Strategy};
 use crate::print::look::Look;
@@ -306,6 +307,16 @@ impl Check<'_> {
                 }
                 (true, true) | (false, false) => {}
             }
+        }
+        let (at, client) = ("spec.conversion.webhookClientConfig", &webhook["clientConfig"]);
+        if conversion["strategy"] != "Webhook" || !client.is_object() || self.write.edition < Edition::Fourth {
+            return;
+        }
+        if client["url"].is_null() == client["service"].is_null() {
+            self.found.required(at, "exactly one of url or service is required");
+        } else if client["service"].is_object() {
+            self.is_given(&format!("{at}.service.name"), &client["service"]["name"], "");
+            self.is_given(&format!("{at}.service.namespace"), &client["service"]["namespace"], "");
         }
     }
 
