@@ -126,6 +126,8 @@ pub struct Amount {
     value: Quantity,
     /// Whether it is stored without decimals. `1.0` and `1000m` are not, so they are no integers.
     is_whole: bool,
+    /// Whether `add` or `sub` has made it. Upstream fails if such a value is on the right of `==`.
+    pub(super) is_sum: bool,
 }
 
 fn is_stored_whole(text: &str) -> bool {
@@ -145,18 +147,21 @@ fn quantity(text: &str) -> Evaluated<Amount> {
     // Go takes a lone sign for zero.
     let text = if matches!(text, "+" | "-") { "0" } else { text };
     let why = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
-    Quantity::parse(text).map_or_else(|| error(why), |value| Ok(Amount { value, is_whole: is_stored_whole(text) }))
+    Quantity::parse(text)
+        .map_or_else(|| error(why), |value| Ok(Amount { value, is_whole: is_stored_whole(text), is_sum: false }))
 }
 
-fn of_quantity(name: &str, Amount { value: amount, is_whole }: Amount, more: &[Val]) -> Evaluated {
+fn of_quantity(name: &str, Amount { value: amount, is_whole, .. }: Amount, more: &[Val]) -> Evaluated {
     let whole = Some(amount.value()).filter(|whole| is_whole && Quantity::from_units(*whole) == amount);
     let sum = |other: Amount| {
         let value = amount.saturating_add(if name == ".sub" { other.value.negated() } else { other.value });
-        Val::Quantity(Arc::new(Amount { value, is_whole: is_whole && other.is_whole }))
+        Val::Quantity(Arc::new(Amount { value, is_whole: is_whole && other.is_whole, is_sum: true }))
     };
     Ok(match (name, more) {
         (".add" | ".sub", [Val::Quantity(other)]) => sum(**other),
-        (".add" | ".sub", [Int(other)]) => sum(Amount { value: Quantity::from_units(*other), is_whole: true }),
+        (".add" | ".sub", [Int(other)]) => {
+            sum(Amount { value: Quantity::from_units(*other), is_whole: true, is_sum: false })
+        }
         (".isInteger", []) => Bool(whole.is_some()),
         (".asInteger", []) => Int(whole.map_or_else(|| error("cannot convert value to integer"), Ok)?),
         (".asApproximateFloat", []) => Val::Double(amount.approximate()),

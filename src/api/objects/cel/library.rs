@@ -157,6 +157,7 @@ fn equal(machine: &mut Machine, one: &Val, two: &Val) -> Evaluated<bool> {
         }
         (Optional(Some(one)), Optional(Some(two))) => equal(machine, one, two)?,
         (Optional(None), Optional(None)) | (Val::Null, Val::Null) => true,
+        (Val::Quantity(_), Val::Quantity(two)) if two.is_sum => return Err(Fault::no_overload()),
         (Val::Type(one), Val::Type(two)) => one == two,
         (Val::Format(one), Val::Format(two)) => one == two,
         (Val::Url(one), Val::Url(two)) => one.text == two.text,
