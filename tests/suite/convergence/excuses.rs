@@ -142,18 +142,18 @@ fn is_orphan_for_removed_node(pod: &Value, objects: &Objects) -> bool {
     waits_for_node && objects.owner(pod).is_none() && objects.find("Node", "", node).is_none()
 }
 
+/// A released pod has lost its label, but keeps its anti-affinity.
 fn is_repelled_beside_an_orphan(pod: &Value, objects: &Objects) -> bool {
-    let terms = &pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
-    let app = text(terms, "/0/labelSelector/matchLabels/app");
-    let repels = |node: &Value| {
-        let mut on_node = objects.all("Pod").filter(|other| text(other, "/spec/nodeName") == name(node));
-        on_node.any(|other| text(other, "/metadata/labels/app") == app && !has_ended(other))
-    };
-    let is_orphan = |other: &Value| {
-        text(other, "/metadata/labels/app") == app && !has_ended(other) && objects.owner(other).is_none()
-    };
+    const AVOIDED: &str =
+        "/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution/0/labelSelector/matchLabels/app";
+    let app = text(pod, AVOIDED);
+    let is_orphan = |other: &Value| text(other, AVOIDED) == app && objects.owner(other).is_none();
+    let is_rival =
+        |other: &Value| !has_ended(other) && (text(other, "/metadata/labels/app") == app || is_orphan(other));
+    let rivals = Vec::from_iter(objects.all("Pod").filter(|other| is_rival(other)));
+    let repels = |node: &Value| rivals.iter().any(|rival| text(rival, "/spec/nodeName") == name(node));
     let is_waiting = text(pod, "/spec/nodeName").is_empty();
-    is_waiting && !app.is_empty() && objects.all("Pod").any(is_orphan) && objects.all("Node").all(repels)
+    is_waiting && !app.is_empty() && rivals.iter().any(|rival| is_orphan(rival)) && objects.all("Node").all(repels)
 }
 
 /// Whether this is the Node of a removed machine, a pod of a DaemonSet on it, or the DaemonSet or
