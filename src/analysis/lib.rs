@@ -54,6 +54,7 @@ pub mod metrics;
 pub mod model;
 pub mod options;
 pub mod origin;
+pub mod overloads;
 pub mod recovery;
 pub mod signs;
 pub mod symptoms;

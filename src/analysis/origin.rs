@@ -57,7 +57,7 @@ impl Source {
             (what, _) if is_chosen_removal(what) => Source::Autoscaler,
             (What::Decided { .. }, _) if fact.subject == Subject::Actor(Address::Outside) => Source::Client,
             (What::Decided { .. }, _) if matches!(fact.decision(), Decision::Evicted(_)) => Source::Behaviour,
-            (What::LoadChanged { .. } | What::Autoscaled { .. } | What::Starved { .. }, _)
+            (What::LoadChanged { .. } | What::Autoscaled { .. } | What::Starved { .. } | What::Strained(_), _)
             | (What::Hindered { by: Hindrance::ProbeTimedOut { .. } | Hindrance::ProbeRefused, .. }, _)
             | (_, Some(Setback::QueueFull | Setback::TooManyCalls | Setback::TimedOut { is_busy: true, .. })) => {
                 Source::Load
@@ -111,6 +111,7 @@ fn load_words(record: &Record, entry: &Entry) -> String {
     match whole_ramp.as_ref().unwrap_or(&entry.fact.what) {
         change @ What::LoadChanged { .. } => format!("the load on {name}, which {change}"),
         What::Starved { lack, by } => format!("the {lack} that {} used on {name}", path_name(by)),
+        What::Strained(_) => "the load on the API".to_owned(),
         What::Autoscaled { .. } => format!("the metrics of the autoscaler {name}"),
         _ => format!("the load on {name}"),
     }

@@ -71,6 +71,12 @@ pub enum Sign {
     NoMachine,
     /// A node that is Ready can't serve its pods.
     BadNode,
+    /// The API was overloaded.
+    Api,
+    /// An API server ran out of memory.
+    ApiMemory,
+    /// The container of a leader has lost its Lease.
+    LostLease,
     /// No IP address was left for a pod.
     Addresses,
 }

@@ -1,5 +1,5 @@
 //! Derives the `behaviours` of a scenario from a dump: start-up times, running times of CronJobs,
-//! and usage.
+//! usage, and leader elections.
 
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind, Object, Pod, Quantity};
@@ -9,9 +9,10 @@ use serde_json::{Map, Value, json};
 
 use super::state::ImportState;
 use super::tables::MeasuredUsage;
+use crate::leases::HeldLease;
 use crate::start_up::StartUp;
 
-pub fn all(state: &mut ImportState, usage: &[MeasuredUsage]) -> Map<String, Value> {
+pub fn all(state: &mut ImportState, usage: &[MeasuredUsage], leases: &[&HeldLease]) -> Map<String, Value> {
     let by_pod = usage_by_pod(state, usage);
     let mut workloads: SortedMap<Key, Vec<&Pod>> = SortedMap::new();
     for pod in state.objects.values().filter_map(Object::as_pod).filter(|pod| !pod.status.phase.is_terminal()) {
@@ -36,6 +37,9 @@ pub fn all(state: &mut ImportState, usage: &[MeasuredUsage]) -> Map<String, Valu
         // A constant usage doesn't fall with more replicas, so an autoscaler would never stop.
         if !scaled.contains(&(key.namespace(), key.name())) {
             add_usage(&mut behaviour, &state.objects[&key], &pods, &by_pod);
+        }
+        if let Some(lease) = leases.iter().find(|lease| pods.iter().any(|pod| lease.is_held_by(pod))) {
+            lease.add_to(&mut behaviour);
         }
         found.push((key, behaviour));
     }

@@ -52,6 +52,7 @@ pub struct DumpObject {
     pub owners: Vec<String>,
     pub times: times::Stamps,
     pub signs: Signs,
+    pub lease: Option<crate::leases::HeldLease>,
     pub messages: Vec<Message>,
     pub clue: Option<Box<Clue>>,
     pub usage: Vec<MeasuredUsage>,
@@ -454,6 +455,7 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
         owners,
         times: times::Stamps::read(kind, &value),
         signs: Signs::find(&qualified, &value),
+        lease: crate::leases::HeldLease::find(&qualified, &value),
         messages: if kind.is_some() || kind_name == "Event" { messages::read(&kind_name, &value) } else { Vec::new() },
         clue,
         usage: match kind_name.as_str() {

@@ -31,7 +31,7 @@ pub const IMPORTANT: [(&str, &str, &str); 20] = [
 ];
 
 /// The further kinds that an export has, in the lines of its command.
-const FURTHER: [&str; 2] = ["rc,csinodes,csidrivers,sa,runtimeclass", "ingress,ingressclass,netpol"];
+const FURTHER: [&str; 2] = ["rc,csinodes,csidrivers,sa,runtimeclass", "ingress,ingressclass,netpol,lease"];
 
 /// Clusters before Kubernetes 1.30 lack these kinds, so they have a command of their own.
 const POLICIES: &str = "\

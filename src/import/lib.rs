@@ -21,6 +21,7 @@ mod files;
 mod health;
 mod images;
 mod kinds;
+mod leases;
 mod leftovers;
 pub mod live;
 mod mask;
@@ -195,7 +196,8 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     health::mark(&mut state);
     symptoms::find(&mut state, &dump, clock);
     health::cross_check(&mut state, dump.is_live);
-    let (images, behaviours) = (images::list(&mut state), behaviours::all(&mut state, &dump.usage));
+    let leases = Vec::from_iter(dump.items.values().filter_map(|item| item.lease.as_ref()));
+    let (images, behaviours) = (images::list(&mut state), behaviours::all(&mut state, &dump.usage, &leases));
     state.knowledge.demands = demands::all(&state, &dump.usage);
     let graph = calls::graph(&dump, &mut state, mask.as_mut());
     let scaling = autoscaling::recognise(&dump, &mut state, mask, options.verbose);

@@ -171,6 +171,9 @@ pub fn mask(dump: &mut Dump) -> Mask {
         for name in item.messages.iter_mut().flat_map(Message::names_mut) {
             *name = mask.text(name);
         }
+        if let Some(lease) = &mut item.lease {
+            lease.holder = mask.text(&lease.holder);
+        }
         item.shown_file = mask.file(&item.file).into();
         dump.items.insert((mask.qualified_kind(&kind), mask.text(&namespace), mask.text(&name)), item);
     }

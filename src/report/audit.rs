@@ -235,7 +235,12 @@ fn request(key: &Key, verb: &Verb) -> (&'static str, Option<&'static str>, Value
             Change::Bind(body) => ("create", Some("binding"), body.clone()),
             Change::Evict(body) => ("create", Some("eviction"), body.clone()),
         },
-        Verb::Get { .. } | Verb::List { .. } | Verb::ListAt { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
+        Verb::Get { .. }
+        | Verb::List { .. }
+        | Verb::ListAt { .. }
+        | Verb::Watch { .. }
+        | Verb::CancelWatch { .. }
+        | Verb::Counted(_) => {
             unreachable!("the audit collects no reads")
         }
     }
@@ -316,6 +321,7 @@ fn user(
         | Address::Service(_)
         | Address::Pod(_)
         | Address::EtcdClient(_)
+        | Address::ApiClient(_)
         | Address::Etcdctl => component("anonymous"),
     }
 }

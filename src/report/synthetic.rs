@@ -229,7 +229,13 @@ impl Story {
                 nodes[node].2 += GIB * i64::from(sign);
             }
             let etcd = etcd(second, &mut stream);
-            self.record.samples.push(Sample { at: at(second * 1000), nodes: nodes.as_slice().into(), etcd, gpus: 0 });
+            self.record.samples.push(Sample {
+                at: at(second * 1000),
+                nodes: nodes.as_slice().into(),
+                etcd,
+                gpus: 0,
+                api: Vec::new(),
+            });
         }
         self.record
     }

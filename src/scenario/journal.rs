@@ -41,6 +41,8 @@ const VALIDATIONS: [(&str, FieldValidation); 3] =
 #[derive(Clone, Debug)]
 pub enum Entry {
     Request(Verb),
+    /// The sender of the next request, which is a read.
+    Reader(UserInfo),
     /// An entry of `faults`, whose times count from the line's time. It may name these workloads
     /// and nodes besides those of the scenario.
     Fault {
@@ -101,6 +103,7 @@ impl Entry {
     pub fn line(&self, at: Duration) -> Option<String> {
         let fields = match self {
             Entry::Request(verb) => request(verb)?,
+            Entry::Reader(user) => format!(r#""reader":{}"#, user.to_json()),
             Entry::Fault { written, workloads } => {
                 format!(r#""fault":{written},"workloads":{}"#, serde_json::to_value(workloads).ok()?)
             }
@@ -155,6 +158,8 @@ impl Entry {
         } else if has("write") {
             let body = body.unwrap_or_else(|| line["body"].clone());
             Entry::Request(Verb::Submit(Box::new(submission(line, body)?)))
+        } else if has("reader") {
+            Entry::Reader(field(line, "reader")?)
         } else if has("fault") {
             Entry::Fault { written: line["fault"].clone(), workloads: field(line, "workloads")? }
         } else if has("endFault") {
@@ -202,6 +207,7 @@ fn request(verb: &Verb) -> Option<String> {
             format!(r#""watch":{},"from":{},"timeout":{}{}"#, text(&kind.prefix()), from.0, timeout.nanos(), scope(of)?)
         }
         Verb::CancelWatch { watch } => format!(r#""cancelWatch":{watch}"#),
+        Verb::Counted(_) => return None,
         Verb::Submit(submission) => {
             let Submission { key, api_version, part, change, manager, is_dry_run, validation, user } = &**submission;
             let (change, body) = match change {

@@ -72,6 +72,8 @@ shipped! {
         "missed-cronjob": "the control plane is down when CronJobs are due: one runs an hour late, one skips the night",
         "webhook-deadlock": "a drain evicts the only pod of a webhook that covers itself: no pod can be created",
         "expired-certificate": "a webhook's certificate expires: nothing happens until the next rollout, which gets no pod",
+        "api-overload": "a rollout of an agent that lists all pods kills the API servers, and an operator loses its Lease",
+        "api-overload-repaired": "the same agent lists only the pods of its node, from the cache: nothing happens",
         "etcd-chaos": "etcd alone under random faults of all kinds, while clients read and write",
         "etcd-membership-churn": "etcd members are added, promoted, removed and replaced while clients write",
         "etcd-slow-disk": "a slow disk of an etcd follower does no harm, a slow disk of the leader does",

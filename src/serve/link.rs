@@ -13,6 +13,7 @@ use clustersim_base::{Duration, Revision, Time};
 use clustersim_objects::Kind;
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb, WatchEvent};
+use clustersim_protocol::wire::user::{MASTERS, UserInfo};
 use clustersim_simulator::host::sim::Run;
 use tokio::sync::{Notify, oneshot};
 
@@ -94,12 +95,23 @@ impl Link {
         }
     }
 
+    /// Names the sender of the read that the caller queues next, before it yields. Priority and
+    /// Fairness needs that, so a run without it keeps no such line in its journal.
+    pub fn read_as(&self, user: &UserInfo) -> &Link {
+        if self.inspect(|run| run.plan.timings.apiserver.capacity.is_some()) && !user.is_in(MASTERS) {
+            // The read itself will fail, too.
+            _ = self.change(|session| session.queue(Pending::Reader(user.clone())));
+        }
+        self
+    }
+
     /// Starts a watch. `timeout` is virtual time, and zero means none.
     pub fn watch(&self, kind: Kind, scope: Scope, from: Revision, timeout: Duration) -> Result<Watch, ApiError> {
         let timeout = if timeout == Duration::ZERO { LASTING } else { timeout.min(LASTING) };
         let inbox = Rc::new(RefCell::new(Inbox::default()));
         self.change(|session| {
             if session.watch_count() >= WATCHES_MAX {
+                session.forget_reader();
                 let error = ApiError::new(Reason::TooManyRequests, format!("{WATCHES_MAX} watches are open already"));
                 return Err(ApiError { retry_after: Some(Duration::from_secs(1)), ..error });
             }

@@ -188,6 +188,7 @@ impl<R: Simulation> Session<R> {
 fn input(entry: Entry, faults: &mut dyn Iterator<Item = &OutsideInput>) -> Option<OutsideInput> {
     match entry {
         Entry::Request(verb) => Some(OutsideInput::Request(verb)),
+        Entry::Reader(user) => Some(OutsideInput::Reader(user)),
         Entry::Fault { .. } => faults.next().cloned(),
         Entry::EndFault(number) => Some(OutsideInput::EndFault(number)),
         Entry::Touch(touch) => Some(OutsideInput::Touch(touch)),

@@ -7,6 +7,7 @@ cluster:
     - { count: 2, zones: [a], racks: 2, capacity: { pods: 50 }, reserved: { cpu: 1 } }
     - { name: gpu, count: 1, taints: [{ key: gpu, effect: NoSchedule }] }
   controlPlane: { zones: [a], cores: 2 }
+  stored: [{ resource: secrets, count: 100, size: 1k }]
   disk: hdd
   images: { disk: 20Gi, list: { "app:1": { size: 1G } }, registries: { ghcr.io: { bandwidth: 1Gbit/s } } }
   timings:
@@ -78,7 +79,13 @@ workload:
       webhooks: [{ name: guard.example.com, admissionReviewVersions: [v1], sideEffects: None,
         clientConfig: { service: { name: web, namespace: default, port: 8080 } },
         rules: [{ apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [configmaps] }] }] }
-behaviours: { web: { serviceTime: 10ms, serving: { concurrency: 2, queue: 10 } } }
+behaviours:
+  web:
+    serviceTime: 10ms
+    serving: { concurrency: 2, queue: 10 }
+    leaderElection: true
+    apiUser: admin
+    api: [{ list: secrets, every: 1m, concurrency: 8, from: etcd }, { watch: pods }]
 traffic:
   - { service: web, rate: 1/s, keepAlive: 2, retries: { attempts: 2 } }
   - { service: web, rate: 1/s }

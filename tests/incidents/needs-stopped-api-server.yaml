@@ -1,10 +1,10 @@
-# The calls of pods don't meet the faults of the API servers, so the answer names that gap.
-# summary their calls to kubernetes.default.svc.cluster.local succeed even during the fault
+# The calls of pods to the API fail while its servers are away.
+# summary it needs kubernetes.default.svc.cluster.local, which does not accept connections
 version: 1
 name: needs-stopped-api-server
-duration: 1m
+duration: 2m
 initial: running
-faults: [{at: 20s, for: 3s, kill: [apiserver-1, apiserver-2]}]
+faults: [{at: 20s, for: 30s, kill: [apiserver-1, apiserver-2]}]
 behaviours: {web: {needs: [{host: kubernetes.default.svc.cluster.local, exitsAfter: 10s}]}}
 cluster:
   nodes: [{name: worker, count: 2}]

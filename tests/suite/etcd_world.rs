@@ -320,6 +320,7 @@ impl World {
                     let covered = self.machines[&member].unsynced.len();
                     self.push(sync, Event::Synced(member, incarnation, id, covered));
                 }
+                Effect::Compute(id, _) => self.push(DELAY, Event::Input(member, incarnation, Input::Done(id))),
                 Effect::Record(_, fact) => self.facts.push((self.now, member, *fact)),
                 Effect::Exit => self.stop(member, false),
                 other => panic!("an etcd member has no such effect: {other:?}"),

@@ -420,3 +420,20 @@ fn a_pod_that_waits_for_devices_preempts_no_other() {
     let waiting: Vec<&str> = pods(&objects).filter(|pod| pod.node.is_none()).map(|pod| &*pod.meta.name).collect();
     assert_eq!(waiting, ["train"]);
 }
+
+#[test]
+fn the_holder_of_a_lease_elects_a_leader() {
+    let mut all = items(SHOP);
+    let holder = format!("{}_5d1c", named(&mut all, "Pod", "search")["metadata"]["name"].as_str().unwrap());
+    all.push(json!({ "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+        "metadata": { "name": "1a2b.example.com", "namespace": "shop" },
+        "spec": { "holderIdentity": holder, "leaseDurationSeconds": 60 } }));
+    let cluster = of_text(list(&all)).unwrap();
+    let scenario: Value = clustersim_scenario::load(&cluster.source, &[]).unwrap().resolved.parse().unwrap();
+    let behaviours = scenario["behaviours"].as_object().unwrap();
+    let electing = Vec::from_iter(behaviours.iter().filter(|(_, it)| it["leaderElection"] == true));
+    let [(name, behaviour)] = electing[..] else { panic!("{behaviours:?}") };
+    assert!(name.ends_with("search"), "{name}");
+    assert_eq!(behaviour["lease"], json!({ "leaseDuration": "1m", "renewDeadline": "40s", "retryPeriod": "8s" }));
+    assert_steady(&cluster, 120);
+}

@@ -5,6 +5,7 @@
 mod admission;
 mod advise;
 mod answers;
+mod api_limits;
 mod applications;
 mod availability;
 mod build;

@@ -235,11 +235,15 @@ impl<'r> Tracer<'r> {
         fact.map_or(Source::Unknown, |fact| Source::of(&self.entry(self.root(fact)).fact))
     }
 
-    /// A starvation counts as a fault, because the host names it as a cause in the same way.
+    /// A starvation and an overload of the API count as faults, because the host names them as
+    /// causes in the same way.
     fn is_fault(&self, fact: Link) -> bool {
-        use What::{FaultEnded, FaultInjected, Relieved, Starved};
+        use What::{FaultEnded, FaultInjected, Relieved, Starved, Strained};
         fact.is_some_and(|it| {
-            matches!(self.entry(it).fact.what, FaultInjected { .. } | FaultEnded { .. } | Starved { .. } | Relieved)
+            matches!(
+                self.entry(it).fact.what,
+                FaultInjected { .. } | FaultEnded { .. } | Starved { .. } | Relieved | Strained(_)
+            )
         })
     }
 
@@ -260,7 +264,9 @@ impl<'r> Tracer<'r> {
             What::FaultInjected { .. } | What::StepBegan { .. } | What::StepDone { .. } | What::StepFailed { .. } => {
                 true
             }
-            What::Starved { .. } => matches!(self.source(cause), Source::Unknown | Source::Behaviour),
+            What::Starved { .. } | What::Strained(_) => {
+                matches!(self.source(cause), Source::Unknown | Source::Behaviour)
+            }
             What::ProbeFailed { .. } | What::Hindered { .. } | What::Nominated { .. } | What::Decided { .. } => {
                 self.source(cause) == Source::Unknown && Source::of(&entry.fact) != Source::Unknown
             }
@@ -403,6 +409,10 @@ impl<'r> Tracer<'r> {
             What::Hindered { by: Hindrance::Needs(call), .. } => {
                 self.unmet_needs.insert(number, at);
                 self.of_call(at, call, entry.at, recorded)
+            }
+            What::Hindered { by: Hindrance::LostLease { deadline }, .. } => {
+                self.unmet_needs.insert(number, at);
+                self.of_silence(entry, &Subject::Actor(Address::ApiBalancer), *deadline, recorded)
             }
             What::PullFailed { image, .. } if let Some(PullError::Runtime(error)) = entry.fact.pull_error() => {
                 let pull = last_pull(self.record, key, image, entry.at).filter(|pull| pull.error == Some(error));

@@ -100,6 +100,7 @@ impl Measures {
         self.killed_pods(model);
         self.removals(model);
         self.control_plane(model);
+        self.api(model, &facts);
     }
 
     /// The roll-outs and steps that have not finished.

@@ -3,12 +3,13 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `measures` | counts everything that can be harm, with `pods`, `floors`, `sizes`, `work`, `removals`, `requests`, `control_plane` and `docker` |
+//! | `measures` | counts everything that can be harm, with `pods`, `floors`, `sizes`, `work`, `removals`, `requests`, `control_plane`, `api` and `docker` |
 //! | `measure` | the size of one harm, and its episodes |
 //! | `hold_ups` | what has kept pods and roll-outs waiting |
 //! | `minutes`, `installation`, `tolerance`, `margin` | when failed requests, slow starts and missing pods are harm |
 //! | `gravity`, `class` | the verdicts, the order of harms, and their classes in a what-if |
 
+mod api;
 mod class;
 mod control_plane;
 mod docker;
@@ -28,6 +29,7 @@ mod sizes;
 mod tolerance;
 mod work;
 
+pub(crate) use api::electing_workloads;
 pub use class::Class;
 use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::Key;

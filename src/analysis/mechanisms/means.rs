@@ -15,7 +15,7 @@ use crate::availability::SLOW;
 use crate::causes::{chain, ran_for};
 use crate::deciding::{Effect, Setting};
 use crate::failures::has_restarted;
-use crate::harms::{Answer, ETCD, Harm, HoldUp};
+use crate::harms::{Answer, ETCD, Harm, HoldUp, Measure};
 use crate::metrics::HarmKind;
 use crate::model::{Model, path_name};
 use crate::origin::Origin;
@@ -39,6 +39,8 @@ pub enum Means {
     InDump(Symptom),
     /// The position of the fact that reports the starvation.
     StarvedNode(usize),
+    /// The position of the fact that reports the overload of an API server or of etcd.
+    OverloadedApi(usize),
     WebhookDown(Refusal),
     /// `by_clients`: the scenario's own clients have written to etcd.
     FullStore {
@@ -88,6 +90,7 @@ impl Means {
             | Means::DeniedCall(_)
             | Means::Requests(_, None) => MechanismKind::Obstacle,
             Means::StarvedNode(_) => MechanismKind::StarvedNode,
+            Means::OverloadedApi(_) => MechanismKind::OverloadedApi,
             Means::WebhookDown(_) => MechanismKind::WebhookDown,
             Means::FullStore { .. } => MechanismKind::FullStore,
             Means::NoReadyPod | Means::Container(_) | Means::Compose(_) | Means::Reported(_) => return None,
@@ -134,7 +137,27 @@ impl<'a, 'r> Search<'a, 'r> {
         let says_more = of_outage.first().is_some_and(|first| first.mechanism().is_some())
             && !own.iter().any(|means| matches!(means, Means::Requests(fact, _) if has_path(fact)));
         let found = if own.is_empty() || says_more { of_outage } else { own };
-        if found.is_empty() { Vec::from_iter(self.of_removal(harm)) } else { found }
+        let mut found = if found.is_empty() { Vec::from_iter(self.of_removal(harm)) } else { found };
+        if !found.iter().any(|means| matches!(means, Means::OverloadedApi(_))) {
+            found.extend(self.of_overload(harm));
+        }
+        found
+    }
+
+    /// The overload of the API that has kept the control plane from ending a harm.
+    fn of_overload(&self, harm: &Harm) -> Option<Means> {
+        use HarmKind::*;
+        let (model, measure) = (&self.analysis.model, &harm.measure);
+        let waiting = [MissingPodSeconds, SecondsWithoutPods, StalledSeconds, UnfinishedRollout, FailedStep, Restarts];
+        if !waiting.contains(&harm.kind) && harm.kind != LeaderlessSeconds {
+            return None;
+        }
+        let (from, until) = (measure.from?, measure.until.unwrap_or(model.end));
+        let slow = self.answer.harms.iter().filter(|it| it.kind == SlowApiSeconds).flat_map(|it| &it.measure.periods);
+        let shared =
+            |period: &Measure| period.until.unwrap_or(until).min(until).since(period.from.unwrap_or(from).max(from));
+        let longest = slow.max_by_key(|period| shared(period))?;
+        longest.fact.filter(|_| shared(longest) * 2 > until.since(from)).map(Means::OverloadedApi)
     }
 
     /// The deletion or the scale-down behind a harm. Nothing is missing after those, so no outage
@@ -228,7 +251,8 @@ impl<'a, 'r> Search<'a, 'r> {
             }
             SecondsWithoutEndpoints if harm.measure.has_never_served => Some(Means::NoReadyPod),
             SecondsWithoutEndpoints | DeadEndpointSeconds | BelowBudgetSeconds | BelowStrategySeconds => None,
-            LeaderlessSeconds => refusal(model, entry?),
+            LeaderlessSeconds => refusal(model, entry?).or_else(|| overload(model, entry?)),
+            SlowApiSeconds | ApiServerKills => overload(model, entry?),
             KilledPods => grace_period(model, harm).map(Means::Setting),
             SlowSeconds | MissedRuns | LateRuns | LeaderChanges | FullSeconds | PendingPods | WantedPods | Nodes
             | Dollars | StepSeconds | DeletedPods | NeedlessPods => None,
@@ -400,7 +424,7 @@ fn of_pods(model: &Model, harm: &Harm, entry: Option<&Entry>) -> Option<Means> {
             return Some(Means::Trouble(with_reason_of_exit(model, harm, shown_by, trouble)));
         }
     }
-    starvation(model, entry?)
+    starvation(model, entry?).or_else(|| overload(model, entry?))
 }
 
 /// Adds why a container has exited, if the simulator knows more than its code.
@@ -433,8 +457,15 @@ fn hidden_trouble(model: &Model, key: &Key) -> Option<Trouble> {
 /// The starved node on the way from the origin to this fact.
 fn starvation(model: &Model, entry: &Entry) -> Option<Means> {
     let mut all = [entry].into_iter().chain(chain(model.record, entry));
-    let starved = all.find(|cause| is_starvation(cause))?;
+    let starved = all.find(|cause| matches!(cause.fact.what, What::Starved { .. }))?;
     model.position(starved.id).map(Means::StarvedNode)
+}
+
+/// The overload of the API on the way from the origin to this fact.
+fn overload(model: &Model, entry: &Entry) -> Option<Means> {
+    let mut all = [entry].into_iter().chain(chain(model.record, entry));
+    let strained = all.find(|cause| matches!(cause.fact.what, What::Strained(_)))?;
+    model.position(strained.id).map(Means::OverloadedApi)
 }
 
 /// The webhook whose refusals have led to a fact.
@@ -460,9 +491,9 @@ pub fn trouble(model: &Model, failed: &Entry) -> Option<Trouble> {
 }
 
 /// Behind a starvation, a chain of causes tells the past of the pod that took the memory, which did
-/// not harm the others.
+/// not harm the others. The same holds for an overload of the API.
 fn is_starvation(entry: &Entry) -> bool {
-    matches!(entry.fact.what, What::Starved { .. })
+    matches!(entry.fact.what, What::Starved { .. } | What::Strained(_))
 }
 
 /// The trouble of a pod that a fact reports.

@@ -140,6 +140,7 @@ mechanisms! {
         Obstacle,
         FullStore,
         StarvedNode,
+        OverloadedApi,
         WebhookDown,
         /// Running pods have answered too late, or with errors.
         BadResponses,

@@ -106,9 +106,13 @@ fn victims(kind: HarmKind, run: &Analysis) -> Vec<String> {
         FailedRequests | SlowSeconds => called_services(run),
         SecondsWithoutEndpoints | DeadEndpointSeconds => objects(Kind::Service),
         BelowBudgetSeconds => objects(Kind::PodDisruptionBudget),
-        LeaderlessSeconds => [ETCD, CONTROLLER_MANAGER, SCHEDULER].map(str::to_owned).into(),
+        LeaderlessSeconds => {
+            let mut all = Vec::from([ETCD, CONTROLLER_MANAGER, SCHEDULER].map(str::to_owned));
+            all.extend(crate::harms::electing_workloads(model).into_iter().map(path_name));
+            all
+        }
         WaitingPodSeconds | LostPods | LeaderChanges | FullSeconds | FailedStep | FailedExpectation | PendingPods
-        | Nodes | Dollars | StepSeconds => {
+        | Nodes | Dollars | StepSeconds | SlowApiSeconds | ApiServerKills => {
             vec![String::new()]
         }
         MissingPodSeconds | UnfinishedJobs | JobSeconds | MissedRuns | LateRuns | UnfinishedRollout

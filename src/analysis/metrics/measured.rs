@@ -3,6 +3,7 @@
 use clustersim_base::{Duration, Histogram, Map, Order, Set, SortedMap, Time};
 use clustersim_objects::{Change, Key};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::load::{ApiVerb, percentile};
 use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_simulator::engine::record::statuses::PodRequests;
 use clustersim_simulator::engine::record::{Column, NodeInfo, Sample};
@@ -118,6 +119,22 @@ pub fn latency<const PERCENT: u64>(run: &Analysis, all: &mut Values) {
         // A millionth of a millisecond is a nanosecond.
         all.push((Some(path_name(service)), times.nth(place).map(Duration::nanos)));
     }
+}
+
+pub fn api_latency<const LISTS: bool>(run: &Analysis, all: &mut Values) {
+    let mut latencies = Histogram::default();
+    for (class, tally) in &run.model.record.ending.api_requests {
+        if (class.verb == ApiVerb::List) == LISTS {
+            latencies.join(&tally.latencies);
+        }
+    }
+    all.extend(percentile(&latencies, 99).map(|latency| (None, Some(latency.nanos()))));
+}
+
+pub fn api_refusals(run: &Analysis, all: &mut Values) {
+    let refused =
+        run.model.record.ending.api_requests.iter().map(|(_, tally)| tally.refused).reduce(|sum, it| sum + it);
+    all.extend(refused.map(|refused| (None, Some(refused * ONE))));
 }
 
 pub fn mean_wait(run: &Analysis, all: &mut Values) {

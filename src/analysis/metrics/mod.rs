@@ -186,7 +186,7 @@ pub fn decimals_for(amount: Millionths) -> usize {
 
 impl Metric {
     /// The metrics that the baselines of the versions up to 0.6.0 lack.
-    pub const NEWER: [Metric; 14] = [
+    pub const NEWER: [Metric; 19] = [
         Metric::Availability,
         Metric::Incidents,
         Metric::LongestIncident,
@@ -201,6 +201,11 @@ impl Metric {
         Metric::SlowdownMean,
         Metric::RequestedCores,
         Metric::NodeCores,
+        Metric::ApiLatency,
+        Metric::ApiListLatency,
+        Metric::ApiRefusals,
+        Metric::Harm(HarmKind::SlowApiSeconds),
+        Metric::Harm(HarmKind::ApiServerKills),
     ];
 
     pub fn name(self) -> &'static str {

@@ -53,7 +53,7 @@ impl Metric {
             | NodeHours | PodsMoved | Pending | QueueWaitMean | QueueWaitP95 | CpuUtilisation | MemoryUtilisation
             | GpuUtilisation | PodStart | ReadyWorkloads | EtcdOperations | Incidents | WorkloadIncidents
             | Answered | Refused | Reset | TimedOut | Fragmentation | DockerStarts | Pods | AllRestarts | Elections
-            | Revisions | Facts => return None,
+            | Revisions | Facts | ApiLatency | ApiListLatency | ApiRefusals => return None,
         })
     }
 
@@ -90,7 +90,9 @@ impl HarmKind {
         use HarmKind::*;
         Some(match self {
             FailedExpectation => OutcomeKind::Expectations,
-            LeaderlessSeconds | FullSeconds | DeniedCalls => OutcomeKind::Availability,
+            LeaderlessSeconds | FullSeconds | DeniedCalls | SlowApiSeconds | ApiServerKills => {
+                OutcomeKind::Availability
+            }
             UnfinishedJobs | MissedRuns => OutcomeKind::LostWork,
             JobSeconds | LateRuns => OutcomeKind::JobTime,
             UnfinishedRemovals => OutcomeKind::ChangeTime,

@@ -218,6 +218,15 @@ table! {
             "Mean resources of all nodes, if they have no price",
             Detail(prices::node_cores);
 
+        ApiLatency: "api_latency_p99", "p99 latency of the API", Milliseconds, Less,
+            "99th percentile of the writes and gets of the API, if its servers have limits",
+            Detail(measured::api_latency::<false>);
+        ApiListLatency: "api_list_latency_p99", "p99 latency of lists", Milliseconds, Less,
+            "99th percentile of the lists of the API, if its servers have limits",
+            Detail(measured::api_latency::<true>);
+        ApiRefusals: "api_refused_requests", "refused API requests", Count("requests"), Less,
+            "Requests that API servers refused with 429, if they have limits",
+            Detail(measured::api_refusals);
         Answered: "traffic.{}.ok", "{} requests answered", Count("requests"), More,
             "Requests that got a response in time",
             Total(|run, all| measured::requests(run, all, |it| it.ok));
@@ -356,6 +365,12 @@ table! {
             "Nodes that an autoscaler was still draining at the end, because a pod of the workload can't be evicted",
             Harm(Change, 2.0, 1.0, 1.0, Some(Sign::HeldNode)) as Blocked;
 
+        SlowApiSeconds: "slow_api_seconds", "slow API", Seconds,
+            "Time in which an API server was overloaded or down for lack of memory, or a member of etcd defragmented",
+            Harm(ControlPlane, 1.5, 60.0, 2.0, Some(Sign::Api));
+        ApiServerKills: "api_server_kills", "killed API servers", Count("kills"),
+            "API servers that were killed for lack of memory",
+            Harm(ControlPlane, 2.0, 1.0, 1.0, Some(Sign::Api));
         // The price of a remedy.
         PendingPods: "pending_pods", "Pending pods", Count("pods"),
             "Pods that were Pending at the end",

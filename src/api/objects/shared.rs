@@ -22,6 +22,11 @@ impl Rest {
         self.0.as_ref()?.get(key)
     }
 
+    /// The length of the fields as JSON text.
+    pub fn size(&self) -> usize {
+        self.0.iter().flat_map(|fields| fields.iter()).map(|(key, value)| key.len() + 4 + json_size(value)).sum()
+    }
+
     pub fn keys(&self) -> impl Iterator<Item = &String> {
         self.0.iter().flat_map(|fields| fields.keys())
     }
@@ -284,6 +289,18 @@ impl<T: Serialize> Serialize for Shared<T> {
 impl<'de, T: Deserialize<'de> + Hash> Deserialize<'de> for Shared<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Shared<T>, D::Error> {
         T::deserialize(deserializer).map(Shared::new)
+    }
+}
+
+/// The length as JSON text, without escape characters.
+fn json_size(value: &serde_json::Value) -> usize {
+    use serde_json::Value;
+    match value {
+        Value::Null | Value::Bool(_) => 4,
+        Value::Number(number) => number.to_string().len(),
+        Value::String(text) => text.len() + 2,
+        Value::Array(items) => 2 + items.iter().map(|item| json_size(item) + 1).sum::<usize>(),
+        Value::Object(fields) => 2 + fields.iter().map(|(key, value)| key.len() + 4 + json_size(value)).sum::<usize>(),
     }
 }
 

@@ -24,7 +24,7 @@
 //!
 //! [`rbac`] decides what such clients may do.
 //!
-//! Not modelled: priority and fairness, mutating policies.
+//! A server with a [`Capacity`] pays for each request (`load`), and lets `flow_control` seat it.
 //!
 //! Invariants:
 //! - Each watcher gets the events of a kind once and in the order of their revisions
@@ -44,7 +44,9 @@ mod creator;
 mod custom;
 mod event_ring;
 mod eviction;
+mod flow_control;
 mod limit_ranger;
+mod load;
 mod new_pods;
 mod past_lists;
 mod pod_security;
@@ -78,7 +80,9 @@ use clustersim_base::planted::Planted;
 use clustersim_base::{Duration, KubernetesVersion};
 use clustersim_objects::ServedKinds;
 pub use creator::Creator;
+pub use flow_control::{FLOW_SCHEMA, PRIORITY_LEVEL};
 pub use limit_ranger::is_beyond_limit_range;
+pub use load::{Capacity, Stock};
 pub use pod_security::Standard;
 pub use premises::{Amendment, Lookup, Premises, service_account_of};
 pub use refusal::{CallFailure, Refusal};
@@ -110,6 +114,8 @@ pub struct Config {
     pub kinds: ServedKinds,
     /// What admission knows besides the stored objects.
     pub admission: Arc<Premises>,
+    /// `None`: requests cost nothing.
+    pub capacity: Option<Arc<Capacity>>,
     /// A bug, for tests of the checks.
     pub planted: Planted,
 }
@@ -126,6 +132,7 @@ impl Default for Config {
             release: KubernetesVersion::default(),
             kinds: ServedKinds::default(),
             admission: Arc::default(),
+            capacity: None,
             planted: Planted::default(),
         }
     }

@@ -19,18 +19,28 @@ impl ApiServer {
         {
             return account.user();
         }
-        match self.peers.get(&client.conn) {
-            Some(Address::Operator) => UserInfo::administrator(),
-            Some(Address::Scheduler(_)) => UserInfo::named("system:kube-scheduler", &[AUTHENTICATED]),
-            Some(Address::Autoscaler) => UserInfo::of_account("kube-system", "cluster-autoscaler"),
-            Some(Address::Kubelet(_)) => {
-                // A kubelet writes only its Node, its Lease and its pods.
-                let object = write.object.as_deref().or_else(|| self.seen(number, &write.key));
-                let of_pod = object.and_then(|object| object.as_pod()?.node.as_deref());
-                let node = if write.key.kind() == Kind::Pod { of_pod.unwrap_or_default() } else { write.key.name() };
-                UserInfo::named(&format!("system:node:{node}"), &["system:nodes", AUTHENTICATED])
-            }
-            _ => UserInfo::named("system:kube-controller-manager", &[AUTHENTICATED]),
+        if let Some(user) = self.pod_users.get(&client.conn) {
+            return user.user.clone();
         }
+        user_of_component(self.peers.get(&client.conn).copied(), || {
+            // A kubelet writes only its Node, its Lease and its pods.
+            let object = write.object.as_deref().or_else(|| self.seen(number, &write.key));
+            let of_pod = object.and_then(|object| object.as_pod()?.node.as_deref());
+            if write.key.kind() == Kind::Pod { of_pod.unwrap_or_default() } else { write.key.name() }.to_owned()
+        })
+    }
+}
+
+/// `node` is asked for the name of a kubelet's node.
+pub(crate) fn user_of_component(component: Option<Address>, node: impl FnOnce() -> String) -> UserInfo {
+    match component {
+        Some(Address::Operator | Address::Outside) => UserInfo::administrator(),
+        Some(Address::Scheduler(_)) => UserInfo::named("system:kube-scheduler", &[AUTHENTICATED]),
+        Some(Address::Autoscaler) => UserInfo::of_account("kube-system", "cluster-autoscaler"),
+        Some(Address::Proxy) => UserInfo::of_account("kube-system", "kube-proxy"),
+        Some(Address::Kubelet(_)) => {
+            UserInfo::named(&format!("system:node:{}", node()), &["system:nodes", AUTHENTICATED])
+        }
+        _ => UserInfo::named("system:kube-controller-manager", &[AUTHENTICATED]),
     }
 }

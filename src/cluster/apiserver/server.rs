@@ -11,6 +11,7 @@ use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb};
 use clustersim_protocol::wire::etcd::{
     Answer, EtcdError, KeyRange, Operation, Range, Response, Watch, WatchEvent as StoreEvent,
 };
+use clustersim_protocol::wire::load::{CountedAction, Sender};
 use clustersim_protocol::wire::{
     Actor, Address, ApiError, ApiRequest, ApiResponse, Boot, Conn, Input, Member, Message, Outbox, Server,
     ServerMessage, Work, WorkId,
@@ -20,6 +21,7 @@ use super::TopologyLabels;
 use super::admission::{INITIAL_NAMESPACES, Specs};
 use super::compaction::Compaction;
 use super::custom::{Definitions, not_served};
+use super::load::{Load, LoadTimer};
 use super::new_pods::KnownViolations;
 use super::past_lists::PastList;
 use super::quota::Quotas;
@@ -70,6 +72,8 @@ pub struct ApiServer {
     pub(super) clients: Set<Conn>,
     /// The process at the other end of each client's connection.
     pub(super) peers: Map<Conn, Address>,
+    /// The sender on each connection from a pod.
+    pub(super) pod_users: Map<Conn, std::sync::Arc<Sender>>,
     /// The clients that accept no messages.
     pub(super) blocked_since: Map<Conn, Time>,
     pub(super) watchers: Watchers,
@@ -82,6 +86,8 @@ pub struct ApiServer {
     freshness_timer_armed: bool,
     /// Large lists that the server's machine is still processing.
     pub(super) heavy: Map<WorkId, (Asker, Body)>,
+    /// Only a server with a capacity has one.
+    pub(super) load: Option<Box<Load>>,
     pub(super) writes: Map<u64, Write>,
     pub(super) quotas: Quotas,
     pub(super) webhooks: Webhooks,
@@ -152,6 +158,8 @@ pub enum Token {
     /// The disruption budgets in the namespace of a pod that is being evicted.
     Budgets(u64),
     Txn(u64),
+    /// A request of a pod.
+    Counted(u64),
     /// The new usage of a quota: the first write that it counts, and the number of the quota.
     Quota {
         write: u64,
@@ -176,6 +184,7 @@ pub(super) enum Timer {
     Definitions,
     /// A webhook on this machine has replied, or the time of the write with this number is over.
     Review(u64),
+    Load(LoadTimer),
 }
 
 impl ApiServer {
@@ -200,6 +209,7 @@ impl ApiServer {
             ready: false,
             clients: Set::default(),
             peers: Map::default(),
+            pod_users: Map::default(),
             blocked_since: Map::default(),
             watchers: Watchers::default(),
             reads: Map::default(),
@@ -207,6 +217,7 @@ impl ApiServer {
             waiting: Vec::new(),
             freshness_timer_armed: false,
             heavy: Map::default(),
+            load: None,
             writes: Map::default(),
             quotas: Quotas::default(),
             webhooks: Webhooks::default(),
@@ -241,6 +252,9 @@ impl Actor for ApiServer {
         if let Input::Boot(boot) = input {
             return self.boot(now, &boot, out);
         }
+        if self.load.as_ref().is_some_and(|load| load.is_killed()) {
+            return;
+        }
         let mut outputs = std::mem::take(&mut self.outputs);
         match self.etcd.handle(now, input, out, &mut outputs) {
             None => {}
@@ -259,7 +273,7 @@ impl Actor for ApiServer {
             Some(Input::Closed(conn, clustersim_protocol::wire::CloseReason::ServerError)) => {
                 self.webhook_dialled(now, conn, Some(|_| crate::CallFailure::ServerError), out);
             }
-            Some(Input::Closed(conn, _)) => self.drop_client(conn),
+            Some(Input::Closed(conn, _)) => self.drop_client(now, conn),
             Some(Input::Opened(conn)) => self.webhook_dialled(now, conn, None, out),
             Some(Input::Refused(conn)) => self.webhook_dialled(now, conn, Some(crate::CallFailure::Refused), out),
             Some(Input::Blocked(conn)) if self.clients.contains(&conn) => {
@@ -269,11 +283,10 @@ impl Actor for ApiServer {
             Some(Input::Writable(conn)) => {
                 self.blocked_since.remove(&conn);
             }
-            Some(Input::Done(work)) => {
-                if let Some((client, body)) = self.heavy.remove(&work) {
-                    self.reply(client, client.cause, body, out);
-                }
-            }
+            Some(Input::Done(work)) => match self.heavy.remove(&work) {
+                Some((client, body)) => self.reply(client, client.cause, body, out),
+                None => self.computed(now, work, out),
+            },
             // The remaining inputs come from connections that the server has already closed.
             Some(_) => {}
         }
@@ -281,9 +294,15 @@ impl Actor for ApiServer {
             self.etcd_output(now, output, out);
         }
         self.outputs = outputs;
+        if self.load.is_some() {
+            self.follow_answers(now, out);
+        }
     }
 
     fn deadline(&self) -> Time {
+        if self.load.as_ref().is_some_and(|load| load.is_killed()) {
+            return Time::NEVER;
+        }
         let timer = self.timers.peek().map_or(Time::NEVER, |Reverse((at, _))| *at);
         timer.min(self.bookmarks.front().map_or(Time::NEVER, |(at, _)| *at)).min(self.etcd.deadline())
     }
@@ -293,6 +312,10 @@ impl ApiServer {
     fn boot(&mut self, now: Time, boot: &Boot, out: &mut Outbox) {
         self.incarnation = boot.incarnation;
         out.health(false);
+        if let Some(capacity) = self.config.capacity.clone() {
+            self.load = Some(Box::new(Load::new(capacity, self.me, now, boot.incarnation, out)));
+            self.arm(now, Timer::Load(LoadTimer::Review));
+        }
         self.etcd.start(now, out);
         let mut kinds = self.config.kinds.to_vec();
         if self.config.kinds.is_open() {
@@ -364,6 +387,7 @@ impl ApiServer {
                     self.serve_waiting(now, None, out);
                 }
                 Timer::Definitions => self.keep_up_definitions(now, out),
+                Timer::Load(timer) => self.load_timer(now, timer, out),
                 Timer::Review(write) => self.review_due(now, write, out),
                 Timer::Compaction => self.compaction_turn(now, out),
                 Timer::CallEnds(call) => self.call_due(now, call, Err(CallFailure::NoAnswer), out),
@@ -425,6 +449,7 @@ impl ApiServer {
         state.cache.fill(&range.kvs, revision);
         state.watch = Some(watch);
         self.configure_webhooks(kind);
+        self.configure_flow_control(now, kind);
         self.follow_definitions(now, kind, out);
         if !self.ready && self.all_filled() {
             self.create_initial_objects(now, out);
@@ -453,10 +478,11 @@ impl ApiServer {
     }
 
     /// Reports the server as ready when every kind is listed and the initial namespaces exist.
-    fn check_ready(&mut self, out: &mut Outbox) {
+    pub(super) fn check_ready(&mut self, out: &mut Outbox) {
         let namespaces =
             || INITIAL_NAMESPACES.iter().all(|name| self.cached(&Key::new(Kind::Namespace, "", name)).is_some());
-        if !self.ready && self.all_filled() && namespaces() {
+        let is_filling = self.load.as_ref().is_some_and(|load| load.is_filling());
+        if !self.ready && !is_filling && self.all_filled() && namespaces() {
             self.ready = true;
             out.health(true);
         }
@@ -465,8 +491,10 @@ impl ApiServer {
     fn store_events(&mut self, now: Time, watch: u64, events: &[StoreEvent], out: &mut Outbox) {
         let Some(kind) = self.kind_of(watch) else { return };
         self.dispatch(now, kind, events, out);
+        self.count_events(kind, events);
         self.limit_history(now, events, out);
         self.configure_webhooks(kind);
+        self.configure_flow_control(now, kind);
         self.follow_definitions(now, kind, out);
         if matches!(kind, Kind::Namespace | Kind::DEFINITION) && !self.ready {
             self.check_ready(out);
@@ -503,6 +531,7 @@ impl ApiServer {
                     Token::Live(number) => self.live_answered(now, number, result, out),
                     Token::Budgets(number) => self.budgets_answered(now, number, result, out),
                     Token::Txn(number) => self.txn_answered(now, number, result, out),
+                    Token::Counted(number) => self.counted_answered(number, result, out),
                     Token::Quota { write, nth } => self.quota_answered(now, write, nth, result, out),
                     Token::CompactionTurn => self.compaction_answered(now, result, out),
                     Token::Compact => {}
@@ -525,10 +554,24 @@ impl ApiServer {
         if !self.ready {
             return self.reply(client, client.cause, Body::Error(unavailable()), out);
         }
-        if self.config.kinds.is_open() && !self.can_answer(&request.verb) {
-            return self.reply(client, client.cause, Body::Error(not_served()), out);
+        if let Some(sender) = request.sender.as_ref().filter(|_| self.peers.get(&conn) != Some(&Address::Outside)) {
+            self.pod_users.insert(conn, sender.clone());
         }
         match request.verb {
+            Verb::CancelWatch { watch } if self.load.is_some() => {
+                self.abandon(now, conn, Some(watch));
+                self.handle(now, client, request.verb, out);
+            }
+            _ if self.load.is_some() => self.admit(now, client, request, out),
+            verb => self.handle(now, client, verb, out),
+        }
+    }
+
+    pub(super) fn handle(&mut self, now: Time, client: Asker, verb: Verb, out: &mut Outbox) {
+        if self.config.kinds.is_open() && !self.can_answer(&verb) {
+            return self.reply(client, client.cause, Body::Error(not_served()), out);
+        }
+        match verb {
             Verb::Get { ref key, fresh: false } if self.cache(key.kind()).is_filled() => {
                 let body = self
                     .cache(key.kind())
@@ -538,22 +581,25 @@ impl ApiServer {
             }
             Verb::Get { ref key, .. } => {
                 let range = Range::one(key.path().clone());
-                self.read(now, client, range, request.verb, out);
+                self.read(now, client, range, verb, out);
             }
             Verb::List { kind, ref scope, fresh: false } => self.list(client, kind, scope, out),
             Verb::List { kind, .. } => {
                 // Only the revision in the answer's header matters, so the request counts a single
                 // key.
                 let range = Range { count_only: true, ..Range::one(kind.prefix().into()) };
-                self.read(now, client, range, request.verb, out);
+                self.read(now, client, range, verb, out);
             }
             Verb::ListAt { kind, scope, revision } => self.list_at(now, client, kind, scope, revision, out),
             Verb::Watch { kind, scope, from, timeout } => self.watch(now, client, kind, scope, from, timeout, out),
             Verb::CancelWatch { watch } => {
-                if let Some(id) = self.watchers.find(conn, watch) {
+                if let Some(id) = self.watchers.find(client.conn, watch) {
                     self.watchers.remove(id);
                 }
             }
+            // Without a capacity, it costs nothing.
+            Verb::Counted(counted) if matches!(counted.action, CountedAction::Watch { .. }) => {}
+            Verb::Counted(_) => self.reply(client, client.cause, Body::Done, out),
             verb => self.begin_write(now, Some(client), verb, out),
         }
     }
@@ -655,7 +701,7 @@ impl ApiServer {
     pub(super) fn send_list(&mut self, client: Asker, revision: Revision, items: Vec<Stored>, out: &mut Outbox) {
         let objects = items.len();
         let body = Body::List { revision, items };
-        if objects > HEAVY_LIST {
+        if objects > HEAVY_LIST && self.config.capacity.is_none() {
             out.because(client.cause);
             let work = out.compute(Work::List { objects: objects as u32 });
             self.heavy.insert(work, (client, body));
@@ -669,13 +715,15 @@ impl ApiServer {
     fn check_blocked(&mut self, now: Time, conn: Conn, out: &mut Outbox) {
         if self.blocked_since.get(&conn).is_some_and(|since| *since + BLOCKED_LIMIT <= now) {
             out.close(conn);
-            self.drop_client(conn);
+            self.drop_client(now, conn);
         }
     }
 
-    fn drop_client(&mut self, conn: Conn) {
+    fn drop_client(&mut self, now: Time, conn: Conn) {
+        self.abandon(now, conn, None);
         self.clients.remove(&conn);
         self.peers.remove(&conn);
+        self.pod_users.remove(&conn);
         self.blocked_since.remove(&conn);
         self.watchers.remove_conn(conn);
         self.waiting.retain(|(_, read)| read.client.conn != conn);
@@ -698,7 +746,6 @@ pub(super) fn etcd_error(error: EtcdError) -> ApiError {
             Reason::Timeout,
             "the server was unable to return a response in the time allotted, but may still be processing the request",
         ),
-        EtcdError::TooLarge => ApiError::new(Reason::BadRequest, error.to_string()),
         EtcdError::TooManyRequests => {
             ApiError { retry_after: Some(RETRY_AFTER), ..ApiError::new(Reason::TooManyRequests, error.to_string()) }
         }

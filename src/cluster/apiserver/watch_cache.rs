@@ -47,6 +47,10 @@ impl KindCache {
         self.objects.slots().len()
     }
 
+    pub fn unordered(&self) -> impl Iterator<Item = &Stored> {
+        self.objects.slots().unordered().map(|(stored, _)| stored)
+    }
+
     pub fn objects(&self) -> impl Iterator<Item = &Stored> {
         self.objects.sorted().values()
     }

@@ -124,6 +124,11 @@ impl Watchers {
         }
     }
 
+    /// The number of watchers of a kind that select neither a node nor a name.
+    pub fn count_unindexed(&self, kind: Kind) -> usize {
+        self.interests.get(&kind).map_or(0, |interest| interest.others.len())
+    }
+
     /// All watchers of a kind, in order of arrival.
     pub fn of_kind(&self, kind: Kind) -> Vec<WatcherId> {
         let of_kind = |slot: &Option<(u64, Watcher)>| slot.as_ref().is_some_and(|(_, watcher)| watcher.kind == kind);

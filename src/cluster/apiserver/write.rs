@@ -40,9 +40,12 @@ pub fn key_of(verb: &Verb) -> Option<Key> {
         Verb::Patch { key, .. } | Verb::Delete { key, .. } => Some(key.clone()),
         Verb::Bind { pod, .. } | Verb::Evict { pod, .. } => Some(pod.clone()),
         Verb::Submit(submission) => Some(submission.key.clone()),
-        Verb::Get { .. } | Verb::List { .. } | Verb::ListAt { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
-            None
-        }
+        Verb::Get { .. }
+        | Verb::List { .. }
+        | Verb::ListAt { .. }
+        | Verb::Watch { .. }
+        | Verb::CancelWatch { .. }
+        | Verb::Counted(_) => None,
     }
 }
 
@@ -103,6 +106,7 @@ pub fn mutate(specs: &mut Specs, now: Time, verb: &Verb, current: &Stored) -> Re
         | Verb::List { .. }
         | Verb::ListAt { .. }
         | Verb::Watch { .. }
+        | Verb::Counted(_)
         | Verb::CancelWatch { .. } => {
             unreachable!("{verb:?} does not change a stored object")
         }

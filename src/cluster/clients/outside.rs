@@ -7,11 +7,15 @@
 //! Invariant: each request gets exactly one answer, and each watch ends with exactly one
 //! [`WatchEvent::End`] unless it is cancelled.
 
+use std::sync::Arc;
+
 use clustersim_base::{Agenda, Cause, Duration, SortedMap, Time};
 use clustersim_objects::Kind;
 use clustersim_protocol::wire::api::{Body, Part, Reason, Verb, WatchEvent};
 use clustersim_protocol::wire::fact::Subject;
+use clustersim_protocol::wire::load::Sender;
 use clustersim_protocol::wire::submission::{Change, Submission};
+use clustersim_protocol::wire::user::UserInfo;
 use clustersim_protocol::wire::{
     Actor, Address, ApiError, ApiRequest, ApiResponse, ClientMessage, Conn, Fact, Input, KeepAlive, Message, Outbox,
     What,
@@ -37,6 +41,8 @@ pub struct Outside {
     pub last_write: Cause,
     /// The requests in `inbox` that a replay has marked.
     marks: SortedMap<u64, ReplayMark>,
+    /// The senders of the reads that are not sent yet, unless it is the administrator.
+    readers: SortedMap<u64, Arc<Sender>>,
 }
 
 #[derive(Default, Clone, Copy)]
@@ -69,6 +75,10 @@ impl Outside {
         self.count += 1;
         self.inbox.push(ApiRequest::new(self.count, verb));
         self.count
+    }
+
+    pub fn send_next_as(&mut self, user: UserInfo) {
+        self.readers.insert(self.count + 1, Arc::new(Sender { client: user.username.clone(), user }));
     }
 
     /// Marks a request that was just taken.
@@ -128,12 +138,14 @@ impl Outside {
         if let Some(open) = self.open.get_mut(&id).filter(|open| open.is_watch) {
             self.deadlines.remove(std::mem::replace(&mut open.deadline, Time::NEVER), id);
         }
-        out.write(conn, Message::ApiRequest(Box::new(ApiRequest::new(id, verb))));
+        let request = ApiRequest { sender: self.readers.remove(&id), ..ApiRequest::new(id, verb) };
+        out.write(conn, Message::ApiRequest(Box::new(request)));
     }
 
     fn close(&mut self, id: u64) -> Option<Open> {
         let open = self.open.remove(&id)?;
         self.unsent.remove(&id);
+        self.readers.remove(&id);
         if open.deadline != Time::NEVER {
             self.deadlines.remove(open.deadline, id);
         }

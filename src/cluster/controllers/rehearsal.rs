@@ -48,6 +48,7 @@ impl LostWakeUp {
             | Verb::List { .. }
             | Verb::ListAt { .. }
             | Verb::Watch { .. }
+            | Verb::Counted(_)
             | Verb::CancelWatch { .. } => return None,
         };
         Some(LostWakeUp { controller, verb, object })

@@ -18,6 +18,9 @@ pub use member::{Database, EtcdMember, MemberStatus};
 /// The settings of a member. The defaults are those of etcd 3.6.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
+    /// Whether compactions take time on the cores that the member shares with an API server.
+    pub has_costs: bool,
+    pub counted: CountedSpace,
     /// The period of ticks and heartbeats (`--heartbeat-interval`). Default: 100 ms.
     pub heartbeat_interval: Duration,
     /// The time without a leader after which a follower starts an election (`--election-timeout`).
@@ -58,6 +61,8 @@ pub struct Config {
 impl Default for Config {
     fn default() -> Config {
         Config {
+            has_costs: false,
+            counted: CountedSpace::default(),
             heartbeat_interval: Duration::from_millis(100),
             election_timeout: Duration::from_millis(1000),
             max_inflight: 512,
@@ -72,5 +77,22 @@ impl Default for Config {
             lease_checkpoint_interval: Duration::from_secs(300),
             planted: Planted::default(),
         }
+    }
+}
+
+/// The space of the objects that are only counted.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct CountedSpace {
+    pub bytes: u64,
+    /// Their old versions grow evenly from `since` on, and stay at this size after `history`.
+    pub history_bytes: u64,
+    pub since: clustersim_base::Time,
+    pub history: Duration,
+}
+
+impl CountedSpace {
+    fn history_at(&self, now: clustersim_base::Time) -> u64 {
+        let share = now.since(self.since).as_secs_f64() / self.history.as_secs_f64();
+        (self.history_bytes as f64 * share.min(1.0)) as u64
     }
 }

@@ -10,9 +10,8 @@
 //! - Linearizable reads wait for a read index. Reads that arrive in the meantime share the next
 //!   one.
 //!
-//! Not modelled: authentication, the duration of a defragmentation, and the limit of 5,000
-//! committed but unapplied entries (`ErrTooManyRequests`), because committed entries are applied at
-//! once here.
+//! Not modelled: authentication, and the limit of 5,000 committed but unapplied entries
+//! (`ErrTooManyRequests`), because committed entries are applied at once here.
 //!
 //! If the host can keep a [`Database`], the applied state survives a restart there. Otherwise a
 //! restarted member rebuilds it from the log. The log is then only truncated when the store is
@@ -20,6 +19,7 @@
 
 mod apply;
 mod database;
+mod defragmentation;
 mod forward;
 mod leases;
 mod membership;
@@ -144,6 +144,7 @@ struct Running {
     appended: VecDeque<(Index, Index, Time)>,
     appended_to: Index,
     latencies: Vec<Duration>,
+    defragmentation: Option<Box<defragmentation::Defragmentation>>,
 }
 
 /// The state of a member that samples and invariant checks read.
@@ -289,7 +290,7 @@ impl Running {
             leases: LeaseExpiries::new(config.clone()),
             forwards: Forwards::new(incarnation),
             alarm_proposed: None,
-            store: Store::new().with(config.planted),
+            store: Store::new().with(config.planted).weighing(config.counted.bytes),
             watchers: Watchers::new(config.max_request_bytes, config.planted),
             config,
             me,
@@ -318,6 +319,7 @@ impl Running {
             appended: VecDeque::new(),
             appended_to: Index::ZERO,
             latencies: Vec::new(),
+            defragmentation: None,
         };
         if let Some(database) = database {
             database.open(&mut running);
@@ -342,6 +344,8 @@ impl Running {
         if self.has_left {
             return;
         }
+        let input = if self.defragmentation.is_some() { self.hold_back(input, out) } else { Some(input) };
+        let Some(input) = input else { return };
         let is_heartbeat = out.cause().is_heartbeat() && is_proposal(&input);
         match input {
             Input::Boot(_) => unreachable!("EtcdMember::step handles Boot"),
@@ -374,7 +378,8 @@ impl Running {
             Input::Writable(conn) => self.set_blocked(conn, false),
             // The id is not needed, because there is only one write at a time.
             Input::Synced(_) => self.raft.synced(now, out.cause()),
-            Input::Container(_) | Input::Done(_) => {}
+            Input::Done(work) => self.end_defragmentation(work, out),
+            Input::Container(_) => {}
         }
         if is_heartbeat { self.gather_heartbeats(now) } else { self.drive(out) }
     }

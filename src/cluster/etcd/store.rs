@@ -60,6 +60,8 @@ pub struct Store {
     bytes_allocated: u64,
     /// The space of [`Store::count_rewrites`] since the last compaction.
     counted: CountedRevisions,
+    /// The space of the old versions of objects that are only counted.
+    counted_history: u64,
     /// The empty value, shared by all deletions.
     empty_value: Value,
     /// The empty key, shared by all free slots.
@@ -97,6 +99,7 @@ impl Store {
             bytes_in_use: 0,
             bytes_allocated: 0,
             counted: CountedRevisions::default(),
+            counted_history: 0,
             empty_value: Value::bytes(&[]),
             empty_key: "".into(),
             branches: Vec::new(),
@@ -108,6 +111,22 @@ impl Store {
     pub fn with(mut self, planted: Planted) -> Store {
         self.planted = planted;
         self
+    }
+
+    /// Adds the space of objects that are only counted.
+    pub fn weighing(mut self, bytes: u64) -> Store {
+        self.use_bytes(bytes);
+        self
+    }
+
+    pub fn counted_history(&self) -> u64 {
+        self.counted_history
+    }
+
+    /// The old versions of those objects take at least this space from now on.
+    pub fn grow_counted_history(&mut self, bytes: u64) {
+        self.use_bytes(bytes.saturating_sub(self.counted_history));
+        self.counted_history = self.counted_history.max(bytes);
     }
 
     pub fn revision(&self) -> Revision {

@@ -134,6 +134,7 @@ fn words(report: &Report, harm: &Harm, means: &Means) -> String {
         Means::HoldUp(hold_up) => of_hold_up(hold_up),
         Means::InDump(symptom) => symptom.to_string(),
         Means::StarvedNode(fact) => starvation(model, &record.facts[*fact]),
+        Means::OverloadedApi(fact) => format!("{} {}", record.facts[*fact].fact.subject, record.facts[*fact].fact.what),
         Means::WebhookDown(refusal) => format!("the API server refused writes while {}", refusal.cause()),
         Means::FullStore { by_clients } => {
             let how =

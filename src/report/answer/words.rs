@@ -313,6 +313,8 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
             format!("the removal of {} does not end: each waits for a pod of {of}", some("node")),
             format!("nodes that {of} keeps from being removed"),
         ),
+        SlowApiSeconds => (format!("the API was slow or refused requests for {n}"), "the API is slow".to_owned()),
+        ApiServerKills => (format!("the API servers had {}", some("OOM kill")), "OOM kills of API servers".to_owned()),
         PendingPods => (n, "Pending pods at the end".to_owned()),
         WantedPods => (n, format!("the most pods that {of} wants")),
         Nodes => (n, "the most nodes".to_owned()),

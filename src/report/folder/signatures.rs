@@ -19,8 +19,10 @@ pub const PROCESSES: &str = "processes";
 const JOURNAL: &str = "journal.jsonl";
 
 /// The columns that the header of each table has had in all versions.
-const TABLES: [(&str, &str); 29] = [
+const TABLES: [(&str, &str); 31] = [
     ("allocation", "workload,sc_policy,tune,seed,total_gpus,0,1,"),
+    ("api", "time,server,cpu,memory_bytes,seats,queued,answered,refused,"),
+    ("api-requests", "client,verb,resource,level,answered,refused,timed_out,"),
     ("autoscaling", "time,autoscaler,metric,current,target,replicas,wanted,limited_by"),
     ("calls", "time,since,caller,callee,sent,ok,retries,mean,failure"),
     ("compare", "figure,unit,a,b,difference"),
@@ -60,8 +62,8 @@ const JSON_RESULTS: [(&str, &[&str]); 5] = [
     ("validation.json", &["scenario", "milestones"]),
 ];
 
-const PICTURES: &str = "autoscaling allocation clients compare cost differences docker-containers etcd figure gantt images \
-                        placement recovery sweep traffic utilisation validation waits whatif";
+const PICTURES: &str = "api autoscaling allocation clients compare cost differences docker-containers etcd figure gantt \
+                        images placement recovery sweep traffic utilisation validation waits whatif";
 /// Our pictures have no metadata, and their pixels begin with the fixed code table of fdeflate.
 const PIXELS: &[u8] = b"IDAT\x78\x01\xed\xc0\x03\xa0\x24\x59";
 const PIXELS_OFFSET: usize = 37;

@@ -160,7 +160,7 @@ fn gravest_first(report: &Report, facts: &mut [FactNumber]) {
 /// Facts that are neither good nor bad news are plain.
 pub fn tone(fact: &Fact) -> Tone {
     match &fact.what {
-        What::FaultInjected { .. } | What::Starved { .. } => Tone::Fault,
+        What::FaultInjected { .. } | What::Starved { .. } | What::Strained(_) => Tone::Fault,
         What::FaultEnded { .. } | What::StepBegan { .. } | What::StepDone { .. } | What::LoadChanged { .. } => {
             Tone::Busy
         }

@@ -122,20 +122,23 @@ fn draw_latency(report: &Report, canvas: &mut Canvas, panel: &Panel) {
     for (sample, latency) in samples.iter().zip(&seen) {
         match latency {
             // A long run measures commits only around its changes.
-            Some(latency) if is_long => stroke(canvas, &mut vec![(panel.x(sample.at), panel.y(*latency, most))]),
+            Some(latency) if is_long => {
+                stroke(canvas, &mut vec![(panel.x(sample.at), panel.y(*latency, most))], palette::PURPLE)
+            }
             Some(latency) => points.push((panel.x(sample.at), panel.y(*latency, most))),
-            None => stroke(canvas, &mut points),
+            None => stroke(canvas, &mut points, palette::PURPLE),
         }
     }
-    stroke(canvas, &mut points);
+    stroke(canvas, &mut points, palette::PURPLE);
     marks::lines(report, panel, canvas);
 }
 
-fn stroke(canvas: &mut Canvas, points: &mut Vec<(f64, f64)>) {
+/// Draws the points as a line, and removes them.
+pub(super) fn stroke(canvas: &mut Canvas, points: &mut Vec<(f64, f64)>, colour: Colour) {
     if let [(x, y)] = points[..] {
-        canvas.rect(x - 1.5, y - 1.5, x + 1.5, y + 1.5, palette::PURPLE);
+        canvas.rect(x - 1.5, y - 1.5, x + 1.5, y + 1.5, colour);
     } else if points.len() > 1 {
-        canvas.line(points, palette::PURPLE, 2.0);
+        canvas.line(points, colour, 2.0);
     }
     points.clear();
 }
@@ -168,7 +171,7 @@ fn draw_rate(report: &Report, canvas: &mut Canvas, panel: &Panel) {
     marks::lines(report, panel, canvas);
 }
 
-fn ground(report: &Report, canvas: &mut Canvas, panel: &Panel, caption: &str) {
+pub(super) fn ground(report: &Report, canvas: &mut Canvas, panel: &Panel, caption: &str) {
     panel.ground(canvas);
     marks::bands(report, panel, canvas);
     panel.time_grid(canvas);

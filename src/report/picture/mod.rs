@@ -4,6 +4,7 @@
 //! Floating-point numbers are used only for coordinates. Pictures are drawn in memory at twice
 //! their size and then scaled down, which smooths all edges.
 
+pub(crate) mod api;
 mod autoscaling;
 pub mod axis;
 pub(crate) mod containers;
@@ -38,11 +39,12 @@ struct Picture {
     draw: fn(&Report) -> Canvas,
 }
 
-const PICTURES: [Picture; 13] = [
+const PICTURES: [Picture; 14] = [
     Picture { file: "placement.png", applies: |report| report.has_cluster(), draw: placement::draw },
     Picture { file: "recovery.png", applies: |report| report.has_cluster(), draw: recovery::draw },
     Picture { file: "utilisation.png", applies: |report| report.has_cluster(), draw: utilisation::draw },
     Picture { file: "etcd.png", applies: |report| report.has_cluster(), draw: etcd::draw },
+    Picture { file: "api.png", applies: api::applies, draw: api::draw },
     Picture { file: "traffic.png", applies: |report| report.has_cluster(), draw: traffic::draw },
     Picture { file: "autoscaling.png", applies: autoscaling::applies, draw: autoscaling::draw },
     Picture { file: "waits.png", applies: |report| report.has_trace(), draw: trace::draw_waits },

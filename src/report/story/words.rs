@@ -188,6 +188,8 @@ fn phrases(record: &Record, fact: &Fact, [was, its]: [&str; 2]) -> Words {
         What::Unschedulable { message } => same(Aspect::Scheduling, format!("could not be scheduled: {message}")),
 
         What::Starved { .. } | What::Relieved => once(format!("{was} {what}")),
+        What::Strained(strain) => once(strain.to_string()),
+        What::Eased { .. } => once("answered in time again".to_owned()),
         What::Considered { nodes, feasible, .. } => {
             once(format!("{was} considered by the scheduler: {feasible} of {nodes} nodes fit"))
         }

@@ -8,6 +8,7 @@
 //! can't send escape sequences to the terminal.
 
 pub(crate) mod advice;
+mod api;
 mod autoscalers;
 pub(crate) mod availability;
 mod completeness;
@@ -235,6 +236,7 @@ pub(crate) fn story(report: &Report, others: &str) -> Story {
     let tells_faults = !spans_days(model.record) || model.faults().len() <= FAULTS_OF_LONG_RUN;
     notable_facts(model, tells_faults, &mut lines);
     starved::add(model, &mut lines);
+    api::add(model, &mut lines);
     if tells_faults {
         nodes_lost(model, &mut lines);
     }

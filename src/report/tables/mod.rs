@@ -6,6 +6,7 @@
 //! that, it has rows only for nodes whose values have changed since the previous sample. One row
 //! per node and second would be millions of rows for a large cluster.
 
+mod api;
 mod docker;
 mod fleet;
 mod images;
@@ -63,7 +64,7 @@ const LOSSES: &str = "fault,target,at,workload,detected,evicted,evicted_last,rep
                       down_seconds,service,failed_requests,first_failed,last_failed,worst_second,\
                       failed_in_worst_second,measured_cause";
 
-const TABLES: [Table; 19] = [
+const TABLES: [Table; 21] = [
     Table {
         file: "pods.csv",
         header: "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end,finished,removed,\
@@ -121,6 +122,18 @@ const TABLES: [Table; 19] = [
         header: "time,member,role,term,commit,applied,revision,db_bytes,commit_latency_p99",
         applies: |report| report.has_cluster(),
         rows: etcd,
+    },
+    Table {
+        file: "api.csv",
+        header: "time,server,cpu,memory_bytes,seats,queued,answered,refused,latency_p99,list_latency_p99",
+        applies: crate::picture::api::applies,
+        rows: api::servers,
+    },
+    Table {
+        file: "api-requests.csv",
+        header: "client,verb,resource,level,answered,refused,timed_out,cpu_seconds,latency_p50,latency_p99",
+        applies: crate::picture::api::applies,
+        rows: api::requests,
     },
     Table {
         file: TRAFFIC,

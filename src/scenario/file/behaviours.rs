@@ -5,7 +5,7 @@ use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Call, Distribution, Need};
+use super::{ApiRequest, ApiUser, Call, Distribution, Lease, Need};
 use crate::units::{Amount, Percent, Probability, Span};
 
 /// Declares a type with the fields that workloads and single containers have in common, and more.
@@ -53,6 +53,16 @@ macro_rules! behaviour {
             /// The hosts and containers that a container's probes or process depend on, apart from
             /// its `calls`. An init container has only the needs of its own entry. Default: none.
             pub needs: Option<Vec<Need>>,
+            /// The requests that a container sends to the Kubernetes API. Of the containers of a
+            /// pod that share this field, only the first sends them. Default: none.
+            pub api: Option<Vec<ApiRequest>>,
+            /// The user of those requests. Default "serviceAccount".
+            pub api_user: Option<ApiUser>,
+            /// Whether the pods elect a leader with a Lease. Only the leader sends the requests of
+            /// `api`, and it exits if it can't renew the Lease. Default false.
+            pub leader_election: Option<bool>,
+            /// The timings of `leaderElection`. Default: those of client-go.
+            pub lease: Option<Lease>,
             /// The CPU cores that a container uses. Default: unknown, so that an autoscaler has no
             /// metrics of it. A start-up takes longer if it gets less than this.
             pub cpu: Option<Usage>,
@@ -111,6 +121,10 @@ impl Behaviour {
             error_rate: own.error_rate,
             calls: own.calls,
             needs: own.needs,
+            api: own.api,
+            api_user: own.api_user,
+            leader_election: own.leader_election,
+            lease: own.lease,
             cpu: own.cpu,
             memory: own.memory,
             storage: own.storage,

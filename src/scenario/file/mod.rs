@@ -1,7 +1,8 @@
 //! The types of a scenario file, as written: one type per JSON object, with nothing resolved. Their
 //! doc comments are the descriptions in the JSON Schema.
 
-pub mod behaviours;
+pub mod api;
+mod behaviours;
 pub mod build;
 mod calls;
 mod cloud;
@@ -33,7 +34,8 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
 use super::timings::Timings;
-use super::units::{Amount, Bandwidth, Instant, Probability, Span};
+use super::units::{Amount, Bandwidth, Bytes, Instant, Probability, Span};
+pub use api::*;
 pub use behaviours::*;
 pub use build::*;
 pub use calls::*;
@@ -215,6 +217,9 @@ pub struct Cluster {
     /// How many instances of etcd and of each control-plane component run, and on which machines.
     #[serde(default)]
     pub control_plane: ControlPlane,
+    /// Objects that only add weight to the control plane. Default: none.
+    #[serde(default)]
+    pub stored: Vec<StoredObjects>,
     /// Network latencies and packet loss between machines.
     #[serde(default)]
     pub network: Network,
@@ -408,8 +413,17 @@ pub struct ControlPlane {
     pub schedulers: u64,
     /// The zones of the machines, assigned in turn. Default: the zones of the first node group.
     pub zones: Vec<String>,
-    /// CPU cores of each machine: 1 to 1024. Default 4.
-    pub cores: u64,
+    /// CPU cores of each machine: 1 to 1024. With this or one of the next two fields, requests to
+    /// the API cost CPU time, memory and seats. Default 4.
+    pub cores: Option<u64>,
+    /// The memory of each machine. An API server that needs more is killed. Default 4Gi for each
+    /// core.
+    pub memory: Option<Bytes>,
+    /// The seats of each API server for Priority and Fairness, which are its
+    /// `--max-requests-inflight` plus its `--max-mutating-requests-inflight`: 1 to 1000000. Default
+    /// 600.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub seats: Option<u64>,
 }
 
 impl Default for ControlPlane {
@@ -421,7 +435,9 @@ impl Default for ControlPlane {
             controller_managers: 2,
             schedulers: 2,
             zones: Vec::new(),
-            cores: 4,
+            cores: None,
+            memory: None,
+            seats: None,
         }
     }
 }

@@ -201,7 +201,8 @@ pub struct Step {
     /// Starts a new etcd cluster from the latest snapshot.
     #[serde(default)]
     pub etcd_snapshot_restore: Option<EtcdSnapshotRestore>,
-    /// With a step on etcd: how long it is retried until it succeeds. Default 1m.
+    /// With a step on etcd: how long it is retried until it succeeds. Default 1m, and 10m for
+    /// `etcdDefrag`.
     #[serde(default)]
     pub etcd_timeout: Option<Span>,
     /// Whether the run may succeed although this step fails or does not end. Default false.

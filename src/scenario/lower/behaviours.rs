@@ -78,8 +78,13 @@ impl Lowering<'_> {
     /// The behaviour of the workload with this name.
     pub(super) fn of_workload(&mut self, name: &str, behaviour: &file::Behaviour, path: &str) -> plan::Behaviour {
         let mut lowered = self.behaviour(&behaviour.common(), path, &plan::Behaviour::default(), false);
-        let known = self.containers_of(name);
+        let (known, account) = (self.containers_of(name), self.account_of(name));
+        lowered.api = self.api_use(&behaviour.common(), None, &account, path);
         lowered.containers = self.containers(&known, behaviour, &at(path, "containers"), &lowered);
+        for (container, written) in &behaviour.containers {
+            let api = self.api_use(written, lowered.api.as_ref(), &account, &at(&at(path, "containers"), container));
+            lowered.containers.entry(Name::new(container)).and_modify(|own| own.api = api);
+        }
         for (image, written) in &behaviour.images {
             let path = at(&at(path, "images"), image);
             // The containers of a workload that a client creates are not known.
@@ -88,6 +93,7 @@ impl Lowering<'_> {
                 // The first container reports the errors.
                 let errors = (nth > 0).then(|| std::mem::take(&mut self.errors));
                 let mut own = self.behaviour(written, &path, lowered.of_container(container), false);
+                own.api = self.api_use(written, lowered.of_container(container).api.as_ref(), &account, &path);
                 self.errors = errors.unwrap_or_else(|| std::mem::take(&mut self.errors));
                 if written.serving.is_some() || has_one_server(&known) {
                     count_cpu_of_requests(&mut own);
@@ -221,6 +227,7 @@ impl Lowering<'_> {
             error_rate: written.error_rate.map_or(default.error_rate, |rate| rate.0),
             calls: calls.or_else(|| default.calls.clone()),
             needs: needs.or_else(|| default.needs.clone()),
+            api: None,
             usage: Usage {
                 cpu: cpu.or_else(|| default.usage.cpu.clone()),
                 memory: memory.or_else(|| default.usage.memory.clone()),

@@ -124,6 +124,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         types: None,
         cloud: None,
         owner_names: SortedSet::new(),
+        api_load: Default::default(),
     };
     if lowering.refuse_late_faults(scenario) {
         return Err(lowering.errors);
@@ -252,6 +253,7 @@ pub struct Lowering<'a> {
     cloud: Option<Arc<plan::CloudPlan>>,
     /// The names of the node groups and NodePools of autoscalers.
     owner_names: SortedSet<String>,
+    api_load: cluster::capacity::ApiLoad,
 }
 
 impl Lowering<'_> {
@@ -417,6 +419,7 @@ impl Lowering<'_> {
             plan.timings.scheduler.awaited_nodes = plan.first_nodes().count();
         }
         self.node_needs(cluster, &mut plan);
+        self.api_limits(&cluster.control_plane, &mut plan);
         plan.timings.kubelet.has_image_disk = images::can_fill_a_disk(&plan);
         plan.images.credentials = self.credentials(&plan, scenario.strict_references);
         plan.timings.kubelet.credentials = Arc::new(plan.images.credentials.clone());

@@ -152,6 +152,7 @@ impl Lowering<'_> {
             last = at;
             let input = match entry {
                 Entry::Request(verb) => OutsideInput::Request(verb),
+                Entry::Reader(user) => OutsideInput::Reader(user),
                 Entry::Reply { call, reply, .. } => OutsideInput::Reply(call, reply),
                 Entry::EndFault(number) => OutsideInput::EndFault(number),
                 Entry::Touch(touch) => OutsideInput::Touch(touch),

@@ -1,7 +1,6 @@
 //! Collects the parts of an input that its runs can't represent. The plan carries them, so that
 //! each record names them.
 
-mod api_calls;
 pub mod autoscalers;
 mod mutations;
 
@@ -28,7 +27,7 @@ pub(crate) fn of(plan: &Plan, warnings: &[Warning], kinds: &CustomKinds) -> Unkn
     }
     let assumptions = if plan.is_autoscaled() { autoscalers::assumptions(plan) } else { Vec::new() };
     let of_warnings = doubts.into_iter().map(|doubt| doubt.message);
-    let unsimulated = of_warnings.chain(mutations::doubts(plan)).chain(api_calls::doubt(plan));
+    let unsimulated = of_warnings.chain(mutations::doubts(plan));
     Unknowns {
         unsimulated: unsimulated.map(Name::from).collect(),
         undecided: undecided.into_iter().collect(),

@@ -81,7 +81,7 @@ impl Call<'_> {
 
     /// The object in the path.
     pub async fn stored(&self, fresh: bool) -> Result<Stored, Failure> {
-        match self.api.link.ask(Verb::Get { key: self.target.key(self.resource), fresh }).await {
+        match self.api.link.read_as(&self.user).ask(Verb::Get { key: self.target.key(self.resource), fresh }).await {
             Ok(Body::Object(stored)) => Ok(stored),
             Ok(_) => Err(unexpected()),
             Err(error) if error.reason == Reason::NotFound => Err(self.not_found()),
@@ -181,7 +181,9 @@ impl Call<'_> {
 
     /// The items are in the order of their keys.
     async fn ask_list(&self, verb: Verb) -> Result<(Revision, Vec<Stored>), Failure> {
-        let Body::List { revision, mut items } = self.api.link.ask(verb).await? else { return Err(unexpected()) };
+        let Body::List { revision, mut items } = self.api.link.read_as(&self.user).ask(verb).await? else {
+            return Err(unexpected());
+        };
         items.order_by(|left, right| left.key.cmp(&right.key));
         Ok((revision, items))
     }

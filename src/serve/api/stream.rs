@@ -154,7 +154,7 @@ impl Call<'_> {
             }
         };
         let events = Events {
-            watch: Some(link.watch(self.resource.kind, scope, from, Duration::ZERO)?),
+            watch: Some(link.read_as(&self.user).watch(self.resource.kind, scope, from, Duration::ZERO)?),
             presenter,
             encoded: self.api.encoded.clone(),
             backlog,

@@ -45,6 +45,8 @@ const MOST_SAMPLES: usize = 2_000;
 
 /// An input that the next turn passes to the simulation.
 pub(crate) enum Pending {
+    /// The sender of the read that follows.
+    Reader(clustersim_protocol::wire::user::UserInfo),
     Ask(Verb, oneshot::Sender<Body>),
     Watch(Verb, Rc<RefCell<Inbox>>),
     Cancel(Rc<RefCell<Inbox>>),
@@ -341,6 +343,7 @@ impl Session {
     fn feed_pending(&mut self) {
         while let Some(pending) = self.clients.pending.pop_front() {
             match pending {
+                Pending::Reader(user) => _ = self.feed(Entry::Reader(user)),
                 Pending::Ask(verb, sender) => {
                     let activity = activity(&verb);
                     self.clock.note_request(self.now(), activity);
@@ -403,6 +406,11 @@ impl Session {
         }
     }
 
+    /// The read for which a sender may have been named is not sent.
+    pub(crate) fn forget_reader(&mut self) {
+        self.clients.pending.pop_back_if(|last| matches!(last, Pending::Reader(_)));
+    }
+
     /// Answers all requests and ends all watches with an error.
     fn fail_all(&mut self, of_requests: &ApiError, of_watches: &ApiError) {
         let mut senders: Vec<_> =
@@ -410,6 +418,7 @@ impl Session {
         let mut inboxes: Vec<_> = std::mem::take(&mut self.clients.watches).into_values().collect();
         for pending in std::mem::take(&mut self.clients.pending) {
             match pending {
+                Pending::Reader(_) => {}
                 Pending::Ask(_, sender) => senders.push(sender),
                 Pending::Watch(_, inbox) | Pending::Cancel(inbox) => inboxes.push(inbox),
             }

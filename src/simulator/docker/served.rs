@@ -215,6 +215,7 @@ impl HostsRun {
             // Only an edited journal has these.
             OutsideInput::Docker(..)
             | OutsideInput::Request(_)
+            | OutsideInput::Reader(_)
             | OutsideInput::Faults(_)
             | OutsideInput::AddNode(_)
             | OutsideInput::Exit(..)

@@ -2,6 +2,7 @@
 //! filled in. `scenario` creates it, and later stages only read it.
 
 pub(crate) mod calls;
+mod capacity;
 mod client_trouble;
 pub(crate) mod faults;
 #[doc(hidden)]
@@ -30,6 +31,7 @@ use clustersim_base::KubernetesVersion;
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, Time};
 pub use clustersim_clients::operator::{APPLY_WORKLOAD, Action, Drain, Step, etcdctl};
+pub use clustersim_clients::pod_client::ApiUse;
 use clustersim_clients::proxy;
 pub use clustersim_clients::traffic::Retries;
 pub use clustersim_clients::traffic::etcd::{Mix, Pace};
@@ -371,6 +373,7 @@ impl Plan {
             | Address::Outside
             | Address::Autoscaler
             | Address::ApiBalancer
+            | Address::ApiClient(_)
             | Address::Service(_)
             | Address::Pod(_) => None,
         }

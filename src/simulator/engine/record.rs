@@ -35,6 +35,7 @@ pub use clustersim_objects::{Key, Kind, Object, Phase};
 use clustersim_protocol::wire::blockage::Blockage;
 pub use clustersim_protocol::wire::fact::{Fact, Subject, What};
 pub use clustersim_protocol::wire::history::HistoryEvent;
+use clustersim_protocol::wire::load::{ApiSample, RequestClass, RequestTally};
 use clustersim_protocol::wire::scaling::{Blocker, Removal};
 pub use clustersim_protocol::wire::{Address, InvolvedObject, Member, NodeId, Replica, Server};
 use clustersim_scheduler::policies::{GPU_RESOURCE, WHOLE_GPU};
@@ -165,6 +166,9 @@ pub struct Ending {
     /// The processes whose requests have waited long for their own rate limits.
     #[doc(hidden)]
     pub throttles: Vec<(Address, clustersim_protocol::client::Throttled)>,
+    /// What has become of the requests to API servers with a capacity.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub api_requests: Vec<(RequestClass, RequestTally)>,
     /// The positions of the expectations with `eventually` that held only during the boot.
     #[doc(hidden)]
     pub held_at_boot: Vec<usize>,
@@ -482,6 +486,9 @@ pub struct Sample {
     /// The GPUs that the pods on all nodes request.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub gpus: i64,
+    /// Each API server, or `None` while it is down. Empty if they have no capacity.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub api: Vec<Option<ApiSample>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -26,6 +26,7 @@ mod machines;
 #[doc(hidden)]
 pub mod observer;
 mod quiet;
+mod strain;
 mod ties;
 mod truth;
 
@@ -404,6 +405,10 @@ impl<A: Actors, H: Host> Engine<A, H> {
                     self.host.deliver_to_pod(self.now, (caller, input), cause, &mut self.queue);
                     self.follow_host();
                 }
+                Event::ApiClient(client, input) => {
+                    self.host.deliver_to_api_client(self.now, (client, input), cause, &mut self.queue);
+                    self.follow_host();
+                }
                 Event::Fault { fault, begins } => self.fault(fault as usize, begins),
                 Event::Heartbeats(turn) => self.take_turn(turn),
                 Event::Cloud => self.wake_cloud(),
@@ -584,6 +589,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 self.add_truth(address, cause, &mut fact);
                 let cause = match &fact.what {
                     What::Silent { of, .. } => self.recorder.cause_of_silence(of, self.now, &self.host).or(cause),
+                    What::Strained(_) | What::Eased { .. } => self.follow_strain(address, id, &fact.what).or(cause),
                     _ => cause,
                 };
                 if let (Subject::Object(key), What::Scaling(scaling)) = (&fact.subject, &fact.what)
@@ -749,6 +755,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.record_loads();
         self.review_requests();
         self.review_routines();
+        self.share_steady_load();
         let Engine { actors, recorder, processes, directory, history, .. } = self;
         let up = |address: Address| processes[directory.index(address)].state != State::Down;
         actors.second(self.now, &up, recorder);

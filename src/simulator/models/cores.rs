@@ -23,6 +23,8 @@ pub struct WorkTimes {
     pub apply_nanos_per_kilobyte: u64,
     pub monitor_base: Duration,
     pub monitor_node: Duration,
+    /// Bytes per second.
+    pub defragmentation: u64,
 }
 
 impl Default for WorkTimes {
@@ -44,11 +46,20 @@ impl Default for WorkTimes {
             // 25 ms.
             monitor_base: Duration::from_micros(50),
             monitor_node: Duration::from_micros(5),
+            // 2.1 GB in use took 17 to 21 s on a cloud disk (gardener/etcd-backup-restore#1061).
+            defragmentation: 110_000_000,
         }
     }
 }
 
 impl WorkTimes {
+    /// The times on a machine whose disk has this usual latency of an fsync.
+    pub fn with_disk(fsync: Duration) -> WorkTimes {
+        // With a local disk, etcd 3.7.4 was bound by its CPU, and rewrote 300 MB per second.
+        let usual = WorkTimes::default();
+        if fsync < Duration::from_micros(500) { WorkTimes { defragmentation: 300_000_000, ..usual } } else { usual }
+    }
+
     pub fn of(&self, work: Work) -> Duration {
         match work {
             Work::SchedulingCycle { nodes } => self.cycle_base + self.cycle_node * u64::from(nodes),
@@ -57,6 +68,10 @@ impl WorkTimes {
                 self.apply_base + Duration::from_nanos(u64::from(bytes) * self.apply_nanos_per_kilobyte / 1000)
             }
             Work::MonitorPass { nodes } => self.monitor_base + self.monitor_node * u64::from(nodes),
+            Work::Shared { cpu } => cpu,
+            Work::Defragment { kilobytes } => {
+                Duration::from_secs(1_000).scale(u64::from(kilobytes), self.defragmentation)
+            }
         }
     }
 }

@@ -25,4 +25,5 @@ pub mod server;
 pub mod shared_cores;
 pub mod shared_daemon;
 pub mod start_ups;
+pub(crate) mod time_shares;
 pub mod workload;

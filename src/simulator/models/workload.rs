@@ -23,7 +23,7 @@ use super::images::Defect;
 use super::presets;
 use super::script::{Duty, PlainCommand, Script};
 use super::server::{Capacity, Serving};
-use crate::engine::plan::{Call, Containers, Need};
+use crate::engine::plan::{ApiUse, Call, Containers, Need};
 
 /// How long the containers of a Job run if the scenario doesn't say it. A round figure.
 pub const JOB_RUNS_FOR: Duration = Duration::from_secs(10);
@@ -67,6 +67,8 @@ pub struct Behaviour {
     pub calls: Option<Arc<[Arc<Call>]>>,
     /// What its probes and its process ask for. `None` has the same meaning as for `calls`.
     pub needs: Option<Arc<[Need]>>,
+    /// Its requests to the API, and its Lease. `None` has the same meaning as for `calls`.
+    pub api: Option<Arc<ApiUse>>,
     /// What each container uses.
     pub usage: Usage,
     /// The behaviour of single containers, by [`entry_name`]. The others behave as described above.
@@ -174,6 +176,7 @@ impl Default for Behaviour {
             error_rate: 0.0,
             calls: None,
             needs: None,
+            api: None,
             usage: Usage::default(),
             containers: BTreeMap::new(),
         }
@@ -184,6 +187,10 @@ impl Behaviour {
     /// Whether the capacity of any container is limited.
     pub fn has_limits(&self) -> bool {
         self.serving.is_some() || self.containers.values().any(|container| container.serving.is_some())
+    }
+
+    fn uses_api(&self) -> bool {
+        self.api.is_some() || self.containers.values().any(Behaviour::uses_api)
     }
 
     /// Whether any container has calls, needs or errors of its own.
@@ -263,6 +270,7 @@ pub struct Workloads {
     has_limits: bool,
     /// Whether any container has, or will have, calls, needs or errors of its own.
     pub(crate) has_calls: bool,
+    uses_api: bool,
     /// The facts of the faults in `changed`, by their numbers.
     pub change_causes: Map<u32, Cause>,
 }
@@ -290,6 +298,7 @@ impl Workloads {
     pub fn new(seed: Seed, mut behaviours: BTreeMap<Name, Behaviour>) -> Workloads {
         let has_limits = behaviours.values().any(Behaviour::has_limits);
         let has_calls = behaviours.values().any(Behaviour::has_calls);
+        let uses_api = behaviours.values().any(Behaviour::uses_api);
         let mut in_namespace: SortedMap<Name, BTreeMap<Name, Behaviour>> = SortedMap::new();
         behaviours.retain(|key, behaviour| match key.split_once('/') {
             None => true,
@@ -317,6 +326,7 @@ impl Workloads {
             images_of_dump: Set::default(),
             has_limits,
             has_calls,
+            uses_api,
             change_causes: Map::default(),
         }
     }
@@ -338,6 +348,7 @@ impl Workloads {
             self.given_usage.set(key, behaviour.as_deref().map(Behaviour::usages));
             self.has_limits |= behaviour.as_deref().is_some_and(Behaviour::has_limits);
             self.has_calls |= behaviour.as_deref().is_some_and(Behaviour::has_calls);
+            self.uses_api |= behaviour.as_deref().is_some_and(Behaviour::uses_api);
             self.annotated.extend(behaviour.map(|behaviour| (pod.clone(), behaviour)));
         }
     }
@@ -346,6 +357,7 @@ impl Workloads {
     pub fn change(&mut self, fault: u32, on: &Containers, behaviour: Option<Arc<Behaviour>>) {
         self.has_limits |= behaviour.as_deref().is_some_and(Behaviour::has_limits);
         self.has_calls |= behaviour.as_deref().is_some_and(Behaviour::has_calls);
+        self.uses_api |= behaviour.as_deref().is_some_and(Behaviour::uses_api);
         self.changed.remove(&fault);
         self.changed.extend(behaviour.map(|behaviour| (fault, (on.clone(), behaviour))));
         let last = self.changed.values().rev().find(|(other, _)| other == on);
@@ -499,6 +511,15 @@ impl Workloads {
 
     pub fn has_calls(&self) -> bool {
         self.has_calls
+    }
+
+    /// Whether any container is, or was, a client of the API.
+    pub fn uses_api(&self) -> bool {
+        self.uses_api
+    }
+
+    pub fn api_use(&self, pod: &PodIdentity, container: &str) -> Option<&Arc<ApiUse>> {
+        [self.of(pod), self.planned(pod)].into_iter().find_map(|it| it.of_container(container).api.as_ref())
     }
 
     /// The fault that has given a pod its behaviour, if one has.

@@ -16,6 +16,7 @@ use clustersim_base::Name;
 use clustersim_base::{Duration, Map, SortedMap, SortedSet};
 use clustersim_objects::{Change, Key, Kind, Object};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::load::Shortage;
 use clustersim_protocol::wire::reasons::{Decision, StepRole};
 use clustersim_protocol::wire::scaling::{Removal, Scaling};
 use clustersim_protocol::wire::usage::Level;
@@ -93,7 +94,7 @@ impl Suspects {
             let of = match (&entry.fact.subject, &entry.fact.what) {
                 (_, What::Traffic { sent, ok, .. }) if ok < sent => None,
                 (_, What::StepFailed { .. } | What::StoppedLeading | What::FaultInjected { .. }) => None,
-                (_, What::Autoscaled { .. } | What::Starved { .. }) => None,
+                (_, What::Autoscaled { .. } | What::Starved { .. } | What::Strained(_)) => None,
                 (Subject::Object(key), What::Nominated { victims, .. })
                     if victims.iter().any(|it| hit.contains(&owner(it))) =>
                 {
@@ -219,6 +220,9 @@ impl Suspects {
             (What::DeletionMarked { .. }, _) => Some(Sign::Stop),
             (What::Nominated { .. }, _) => Some(Sign::Preempted),
             (What::Starved { .. }, _) => Some(Sign::Starved),
+            (What::Strained(strain), _) if matches!(strain.lack, Shortage::Memory { .. }) => Some(Sign::ApiMemory),
+            (What::Strained(_), _) => Some(Sign::Api),
+            (What::Hindered { by: Hindrance::LostLease { .. }, .. }, _) => Some(Sign::LostLease),
             (What::ContainerStarted { attempt: 1.., .. }, _) => Some(Sign::Restarts),
             (What::Autoscaled { .. }, _) => Some(Sign::Autoscaled),
             (What::Stopped, _) if matches!(fact.subject, Subject::Actor(Address::Api(_))) => Some(Sign::Control),

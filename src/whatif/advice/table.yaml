@@ -86,6 +86,9 @@
       safe: [mayRunTwice, ownVolumes]
       with: { spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 25%, maxUnavailable: 25% } } }
     - { when: [rollout], vary: { spec.paused: false }, to: [false] }
+    - { when: [api, apiMemory], to: [5, 20], safe: [severalPods, mayRunTwice, ownVolumes],
+        say: "a slower rollout of {of}, with maxSurge 1, maxUnavailable 0 and minReadySeconds {to}",
+        with: { spec.minReadySeconds: $to, spec.strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } } }
 
 - of: StatefulSet
   rows:
@@ -105,6 +108,9 @@
       to: [1]
       with: { spec.updateStrategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } }
     - { when: [rollout], vary: { spec.updateStrategy.rollingUpdate.maxUnavailable: 1 }, to: [25%, 100%] }
+    - { when: [api, apiMemory], has: spec.updateStrategy.rollingUpdate, to: [5, 20],
+        say: "a slower rollout of {of}, with maxSurge 0, maxUnavailable 1 and minReadySeconds {to}",
+        with: { spec.minReadySeconds: $to, spec.updateStrategy.rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } } }
 
 - of: StatefulSet DaemonSet
   rows:
@@ -505,6 +511,32 @@
         say: "probes that don't ask {own.host} ({of})" }
     - { when: [restarts], vary: { exitsAfter: null }, to: [null], with: { for: [start], exitCode: null },
         say: "a program that waits instead of exiting ({of})" }
+
+- of: scenario
+  each: behaviours.*.api.* behaviours.*.containers.*.api.* behaviours.*.images.*.api.*
+  rows:
+    - { when: [api, apiMemory], has: from, vary: { from: null }, to: [cache], provided: the client can ask for that }
+    - { when: [api, apiMemory], has: list, vary: { scope: cluster }, to: [node], provided: it needs only the objects of its node }
+    - { when: [api, apiMemory], has: watch, vary: { scope: cluster }, to: [node], provided: it needs only the objects of its node }
+    - { when: [api, apiMemory], vary: { every: null }, to: [x4, x20] }
+    - { when: [api, apiMemory], vary: { concurrency: null }, to: [x0.25, 1] }
+    - { when: [api], has: list, vary: { encoding: json }, to: [protobuf], provided: its kind is built in }
+
+- of: scenario
+  each: behaviours.* behaviours.*.containers.* behaviours.*.images.*
+  rows:
+    - { when: [api, apiMemory], vary: { apiUser: null }, to: [serviceAccount] }
+    - { when: [lostLease], has: leaderElection, vary: { lease.leaseDuration: 15s, lease.renewDeadline: 10s, lease.retryPeriod: 2s },
+        to: [x4, x10], say: "leaseDuration, renewDeadline and retryPeriod of {of}: {to}" }
+
+- of: scenario
+  rows:
+    - { when: [api], vary: { cluster.controlPlane.cores: 4 }, to: [x2, x8], is: [lastResort] }
+    - { when: [apiMemory], vary: { cluster.controlPlane.memory: 16Gi }, to: [x2, x8], is: [lastResort] }
+    - { when: [api, apiMemory], vary: { cluster.controlPlane.apiServers: 2 }, to: ["+2"], is: [lastResort] }
+    - { when: [api, apiMemory], vary: { cluster.controlPlane.seats: 600 }, to: [x0.25, x2] }
+    - { when: [api, apiMemory], vary: { cluster.stored.*.count: null }, to: [x0.25], provided: most of them can be deleted,
+        is: [lastResort] }
 
 - of: scenario
   each: behaviours.*.serving behaviours.*.containers.*.serving

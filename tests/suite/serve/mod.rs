@@ -7,6 +7,7 @@ pub mod docker;
 mod docker_programs;
 mod examples;
 mod guards;
+mod limits;
 mod manifests;
 mod mixed;
 mod page;

@@ -15,12 +15,12 @@ const CORE: &str = "/api/v1/namespaces/default";
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
 
 /// Creates a ServiceAccount, and returns a client with its kubeconfig.
-fn account(server: &Server, name: &str) -> Client {
+pub(super) fn account(server: &Server, name: &str) -> Client {
     server.send(&format!("POST {CORE}/serviceaccounts"), &json!({ "metadata": { "name": name } }));
     Client::from_kubeconfig(&server.ctl(&["kubeconfig", name])).unwrap()
 }
 
-fn bind(server: &Server, account: &str, kind: &str, role: &str) {
+pub(super) fn bind(server: &Server, account: &str, kind: &str, role: &str) {
     let subjects = json!([{ "kind": "ServiceAccount", "name": account }]);
     let binding =
         json!({ "metadata": { "name": account }, "roleRef": { "kind": kind, "name": role }, "subjects": subjects });

@@ -362,6 +362,7 @@ macro_rules! kinds {
             /// disk model.
             pub fn size(&self) -> usize {
                 self.meta().size()
+                    + self.pod_spec().map_or(0, |spec| spec.bytes_beyond_usual())
                     + match self {
                         $(Object::$kind(object) => object.size(),)*
                         Object::Data(object) => object.size(),

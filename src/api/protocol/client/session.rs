@@ -110,6 +110,8 @@ pub struct Session<T> {
     limiters: Vec<Limiter>,
     /// The account of each limiter's requests. Only the controller manager has any.
     pub accounts: Box<[Option<crate::wire::user::ControllerAccount>]>,
+    /// Set for a client in a pod.
+    pub sender: Option<std::sync::Arc<crate::wire::load::Sender>>,
     /// Deadlines and retries of requests, and deadlines of lists. Entries of completed requests are
     /// ignored when they are due.
     timers: Agenda,
@@ -184,6 +186,7 @@ impl<T> Session<T> {
         Session {
             limiters: config.limits.iter().map(limiter).collect(),
             accounts: Box::default(),
+            sender: None,
             reflectors: config.reflect.iter().map(|(kind, scope)| Reflector::new(*kind, scope.clone())).collect(),
             server: config.server,
             timeout: config.timeout,
@@ -578,7 +581,8 @@ impl<T> Session<T> {
         request.sent = true;
         out.because(request.cause);
         let account = self.accounts.get(request.limiter).copied().flatten();
-        out.write(conn, Message::ApiRequest(Box::new(ApiRequest { id, verb: request.verb.clone(), account })));
+        let (verb, sender, timeout) = (request.verb.clone(), self.sender.clone(), request.timeout);
+        out.write(conn, Message::ApiRequest(Box::new(ApiRequest { id, verb, account, sender, timeout })));
     }
 
     fn timer(&mut self, now: Time, at: Time, id: u64, out: &mut Outbox, outputs: &mut Vec<SessionOutput<T>>) {

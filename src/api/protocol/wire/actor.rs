@@ -269,6 +269,10 @@ pub enum Work {
     Apply { bytes: u32 },
     /// A pass of the node lifecycle controller over this many nodes.
     MonitorPass { nodes: u32 },
+    /// Work of an API server or of etcd that shares the cores with all other such work.
+    Shared { cpu: Duration },
+    /// Rewriting this much of etcd's database.
+    Defragment { kilobytes: u32 },
 }
 
 /// A change of services or endpoints, as kube-proxy sees it.
@@ -336,6 +340,11 @@ impl Outbox {
     pub fn number_facts_from(&mut self, first: FactId) {
         debug_assert!(first.0 >= self.next_fact);
         self.next_fact = first.0;
+    }
+
+    /// Sets the id of the next connection. A host that runs actors itself gives them another range.
+    pub fn number_conns_from(&mut self, first: Conn) {
+        self.next_conn = first.0;
     }
 
     /// Starts a step whose input has this cause.

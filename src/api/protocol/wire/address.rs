@@ -74,6 +74,8 @@ pub enum Address {
     Outside,
     /// The node autoscalers, and the controllers of the cloud.
     Autoscaler,
+    /// The client of the API in a container. The simulated host runs it.
+    ApiClient(u32),
 }
 
 impl Address {
@@ -100,6 +102,7 @@ impl fmt::Display for Address {
             Address::Etcdctl => f.write_str("etcdctl"),
             Address::Autoscaler => f.write_str("node-autoscaler"),
             Address::Outside => f.write_str("outside"),
+            Address::ApiClient(n) => write!(f, "api-client-{n}"),
         }
     }
 }

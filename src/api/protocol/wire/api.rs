@@ -18,11 +18,15 @@ pub struct ApiRequest {
     pub verb: Verb,
     /// Set if the controller manager sends it for a controller.
     pub account: Option<super::user::ControllerAccount>,
+    /// Set if the connection does not tell who sends it.
+    pub sender: Option<Arc<super::load::Sender>>,
+    /// How long the client waits (`?timeout=`). 0 if it does not say.
+    pub timeout: Duration,
 }
 
 impl ApiRequest {
     pub fn new(id: u64, verb: Verb) -> ApiRequest {
-        ApiRequest { id, verb, account: None }
+        ApiRequest { id, verb, account: None, sender: None, timeout: Duration::ZERO }
     }
 }
 
@@ -93,6 +97,8 @@ pub enum Verb {
     },
     /// A write in the form in which REST clients send it. The answer is [`Body::Submitted`].
     Submit(Box<Submission>),
+    /// A request of a pod. The answer is [`Body::Done`].
+    Counted(Box<super::load::Counted>),
 }
 
 /// The part of an object that a write changes.

@@ -388,6 +388,14 @@ pub enum What {
     Calls(Box<Calls>),
     /// Stands for the [`What::Traffic`] and [`What::ResponseTimes`] of many seconds in a long run.
     TrafficSpan(Box<TrafficSpan>),
+
+    // The limits of the control plane.
+    /// An API server or a member of etcd refuses requests, answers them late, or is killed.
+    Strained(Box<super::load::Strain>),
+    /// It has answered in time again since this long ago.
+    Eased {
+        since: Duration,
+    },
 }
 
 /// The requests of one traffic client in whole seconds in which its rate was constant, and no
@@ -482,6 +490,8 @@ impl What {
             What::EtcdOperations { .. } => "EtcdOperations",
             What::Starved { .. } => "Starved",
             What::Relieved => "Relieved",
+            What::Strained(_) => "Strained",
+            What::Eased { .. } => "Eased",
             What::Nominated { .. } => "Nominated",
             What::Considered { .. } => "Considered",
             What::Scaling(scaling) => scaling.kind(),
@@ -578,6 +588,8 @@ impl fmt::Display for What {
             }
             What::Starved { lack, by } => write!(f, "starved of {lack} by {}", by.name()),
             What::Relieved => f.write_str("no longer starved"),
+            What::Strained(strain) => strain.fmt(f),
+            What::Eased { .. } => f.write_str("answers in time again"),
             What::Considered { nodes, feasible, .. } => write!(f, "{feasible} of {nodes} nodes fit"),
             What::Scaling(scaling) => scaling.fmt(f),
             What::LoadChanged { before_milli, rate_milli } => {

@@ -58,6 +58,8 @@ pub enum Hindrance {
     ServerEnds(Box<StartFailure>),
     /// The volume with this name has the type `gitRepo`, which no kubelet mounts.
     GitRepoVolume { volume: Name },
+    /// The program exits, because it could not renew its Lease within this time.
+    LostLease { deadline: Duration },
 }
 
 impl From<Rejection> for Hindrance {
@@ -142,6 +144,7 @@ impl fmt::Display for Hindrance {
             Hindrance::GitRepoVolume { volume } => {
                 write!(f, "its volume {volume} has the type gitRepo, which kubelets don't mount since Kubernetes 1.33")
             }
+            Hindrance::LostLease { deadline } => write!(f, "it could not renew its Lease within {}", deadline.to_go()),
             Hindrance::DiskFull => f.write_str("the node's disk is full"),
             Hindrance::NoAddress => f.write_str("no IP address is left for the pod"),
             Hindrance::NoNetworkAgent => f.write_str("the network plugin's agent does not run on its node"),

@@ -19,6 +19,7 @@ pub mod fact;
 pub mod field_selector;
 pub mod hindrance;
 pub mod history;
+pub mod load;
 pub mod object_event;
 pub mod raft;
 pub mod reasons;

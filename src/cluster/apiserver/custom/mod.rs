@@ -34,7 +34,7 @@ impl ApiServer {
     /// garbage collector must not take an owner for absent because this server lags behind.
     pub(super) fn can_answer(&self, verb: &Verb) -> bool {
         let kind = match verb {
-            Verb::Get { fresh: true, .. } | Verb::CancelWatch { .. } => return true,
+            Verb::Get { fresh: true, .. } | Verb::CancelWatch { .. } | Verb::Counted(_) => return true,
             Verb::Get { key, .. } => key.kind(),
             Verb::List { kind, .. } | Verb::ListAt { kind, .. } | Verb::Watch { kind, .. } => *kind,
             Verb::Submit(submission) => submission.key.kind(),

@@ -73,7 +73,12 @@ pub(crate) fn access(verb: &Verb, kind: Kind) -> Access {
         Verb::Delete { .. } => (Operation::Delete, Subresource::None),
         Verb::Bind { .. } => (Operation::Create, Subresource::Binding),
         Verb::Evict { .. } => (Operation::Create, Subresource::Eviction),
-        Verb::Get { .. } | Verb::List { .. } | Verb::ListAt { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
+        Verb::Get { .. }
+        | Verb::List { .. }
+        | Verb::ListAt { .. }
+        | Verb::Watch { .. }
+        | Verb::CancelWatch { .. }
+        | Verb::Counted(_) => {
             unreachable!("{verb:?} is not a write")
         }
     };

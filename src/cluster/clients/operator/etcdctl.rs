@@ -152,8 +152,8 @@ impl Etcdctl {
                 None => Operation::MemberList,
                 Some(None) => return self.finish(nth, out),
                 Some(Some(&member)) => {
-                    let until = (now + TRY_TIMEOUT).min(limit);
-                    if !self.client.send_to(member, Operation::Defragment, until, nth, out) {
+                    // A large database takes longer than the usual timeout of a try.
+                    if !self.client.send_to(member, Operation::Defragment, limit, nth, out) {
                         self.answered(now, nth, Err(EtcdError::Unavailable), out);
                     }
                     return;

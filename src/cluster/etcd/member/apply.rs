@@ -5,10 +5,10 @@
 use std::sync::Arc;
 
 use clustersim_base::planted::Bug;
-use clustersim_base::{Cause, Index, Revision, Time};
+use clustersim_base::{Cause, Duration, Index, Revision, Time};
 use clustersim_protocol::wire::etcd::{Alarm, Answer, Applied, Command, EtcdError, LeaseRecord, Mutation, Txn};
 use clustersim_protocol::wire::raft::{Entry, Snapshot};
-use clustersim_protocol::wire::{Address, Fact, Outbox, What, fact::Subject};
+use clustersim_protocol::wire::{Address, Fact, Outbox, What, Work, fact::Subject};
 
 use super::leases::LeaseExpiries;
 use super::{LATENCIES_MAX, Running};
@@ -17,6 +17,8 @@ use crate::store::{self, Store};
 
 /// The size of a lease for the space quota (etcd `server/storage/quota.go`, `leaseOverhead`).
 const LEASE_BYTES: u64 = 64;
+/// The CPU time for deleting an old version (our choice).
+const COMPACTION_PER_REVISION: Duration = Duration::from_micros(10);
 
 impl Running {
     /// Applies the entries that were read from disk after a start. They are not reported, because
@@ -41,7 +43,8 @@ impl Running {
     #[cold]
     pub(super) fn restore(&mut self, snapshot: &Snapshot) {
         let last_reported = self.store.revision();
-        self.store = Store::from_snapshot(&snapshot.state).with(self.config.planted);
+        self.store =
+            Store::from_snapshot(&snapshot.state).with(self.config.planted).weighing(self.config.counted.bytes);
         self.applied = snapshot.index;
         self.revision_entries.clear();
         self.configurations = vec![(snapshot.index, snapshot.configuration.clone())];
@@ -58,7 +61,7 @@ impl Running {
             if !self.applied_heartbeat {
                 self.measure(entry.index);
             }
-            let before = self.store.revision();
+            let (before, compacted) = (self.store.revision(), self.store.compacted());
             let client = entry.command.as_ref().and_then(|command| {
                 let mine = command.origin == self.me;
                 if mine { self.proposals.answered(command.number) } else { None }
@@ -71,6 +74,9 @@ impl Running {
             }
             if let Some((conn, id)) = client {
                 self.respond(conn, id, result, out);
+            }
+            if self.config.has_costs && self.store.compacted() > compacted {
+                out.compute(Work::Shared { cpu: COMPACTION_PER_REVISION * (self.store.compacted().0 - compacted.0) });
             }
             if let (Mutation::Compact { revision }, RaftRole::Leader) = (&command.mutation, self.raft.role())
                 && *revision == self.store.compacted()
@@ -193,11 +199,16 @@ impl Running {
 
     /// Whether any request fits into the member's quota, also after `more` bytes.
     pub(super) fn is_far_from_quota(&self, more: u64) -> bool {
-        self.store.db_bytes() + more + 2 * (self.config.max_request_bytes as u64) < self.config.quota_backend_bytes
+        let coming = self.config.counted.history_bytes.saturating_sub(self.store.counted_history());
+        self.store.db_bytes() + coming + more + 2 * (self.config.max_request_bytes as u64)
+            < self.config.quota_backend_bytes
     }
 
     /// Whether this many bytes fit into the member's quota. If not, proposes an alarm.
     fn has_space(&mut self, bytes: impl FnOnce() -> u64) -> bool {
+        if self.config.counted.history_bytes > 0 {
+            self.store.grow_counted_history(self.config.counted.history_at(self.now));
+        }
         let (used, quota) = (self.store.db_bytes(), self.config.quota_backend_bytes);
         // Skip the computation for databases that are far from full.
         if self.is_far_from_quota(0) {

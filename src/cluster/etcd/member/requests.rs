@@ -216,10 +216,7 @@ impl Running {
                 self.respond(conn, id, Ok(Answer::Alarms(alarms)), out);
             }
             Operation::AlarmDisarm => self.propose(conn, id, Mutation::AlarmDisarm, out),
-            Operation::Defragment => {
-                self.store.defragment();
-                self.respond(conn, id, Ok(Answer::Defragmented), out);
-            }
+            Operation::Defragment => self.begin_defragmentation(conn, id, out),
             Operation::HashKv { revision } => {
                 let compact_revision = self.store.compacted();
                 let answer = self.store.hash_kv(revision).map(|hash| Answer::HashKv { hash, compact_revision });
@@ -417,7 +414,7 @@ impl Running {
 
     /// Sends the pending events and notifications of watchers.
     pub(super) fn flush_watches(&mut self, out: &mut Outbox) {
-        if self.watchers.has_pending() || !self.notices.is_empty() {
+        if (self.watchers.has_pending() || !self.notices.is_empty()) && self.defragmentation.is_none() {
             self.send_notices(out);
         }
     }

@@ -177,7 +177,8 @@ impl Lowering<'_> {
     /// Lowers a step of etcdctl, which may be repeated.
     pub fn etcd_step(&mut self, written: &file::Step, when: Time, path: &str) {
         // Our choice: as long as a script would wait for the cluster to recover.
-        let timeout = written.etcd_timeout.map_or(Duration::from_secs(60), |span| span.0);
+        let usual = Duration::from_secs(if written.etcd_defrag.is_some() { 600 } else { 60 });
+        let timeout = written.etcd_timeout.map_or(usual, |span| span.0);
         let Some((description, action)) = self.etcd_action(written, path) else { return };
         let end = self.start + self.duration;
         let every = written.etcd_compact.as_ref().and_then(|compact| compact.every);

@@ -3,6 +3,7 @@
 
 pub(super) mod admission;
 pub(super) mod autoscalers;
+pub(super) mod capacity;
 pub(super) mod etcd;
 pub(super) mod implied;
 pub(super) mod imported;
@@ -61,6 +62,7 @@ impl Lowering<'_> {
         let disk = self.disk(cluster);
         let bandwidth = cluster.bandwidth.map_or(presets::NIC_10G, |bandwidth| bandwidth.0);
         self.control_plane(cluster, &disk, bandwidth);
+        self.stored_objects(&cluster.stored);
         let is_etcd_only = self.topology.is_etcd_only();
         self.worker_groups(&cluster.nodes, is_etcd_only, &disk, bandwidth);
         let (network, images, runtime) =
@@ -120,8 +122,9 @@ impl Lowering<'_> {
                 });
             }
         }
-        if !(1..=1024).contains(&written.cores) {
-            self.error(&path("cores"), format!("{} cores", written.cores), |error| error.expecting("1 to 1024"));
+        let cores = written.cores.unwrap_or(4);
+        if !(1..=1024).contains(&cores) {
+            self.error(&path("cores"), format!("{cores} cores"), |error| error.expecting("1 to 1024"));
         }
         for (index, zone) in written.zones.iter().enumerate() {
             self.topology_name(zone, &path(&format!("zones[{index}]")));
@@ -149,7 +152,7 @@ impl Lowering<'_> {
                 region: Name::new(region),
                 zone: Name::new(zone),
                 rack: format!("{zone}-control-plane").into(),
-                cores: written.cores.min(1024) as u32,
+                cores: cores.min(1024) as u32,
                 fsync: disk.fsync.clone(),
                 stalls: disk.stalls.clone(),
                 bandwidth,

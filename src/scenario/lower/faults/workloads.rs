@@ -24,8 +24,8 @@ pub struct NewBehaviour {
     /// The namespace. Default "default".
     #[serde(default)]
     pub namespace: Option<String>,
-    /// Like an entry of `behaviours`, which it replaces as a whole. Only `calls` and `needs` stay
-    /// if they are not given.
+    /// Like an entry of `behaviours`, which it replaces as a whole. Only `calls`, `needs` and
+    /// the use of the API stay if they are not given.
     pub becomes: Box<file::Behaviour>,
 }
 

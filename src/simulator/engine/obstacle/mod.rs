@@ -341,6 +341,7 @@ fn against(hindrance: &Hindrance) -> Remedy {
             call.setback.blockage().map_or_else(|| restore().into(), Remedy::of_blockage)
         }
         Hindrance::InDump(diagnosis) => diagnosis.advice.to_string().into(),
+        Hindrance::LostLease { .. } => "relieve the API servers, or give its Lease a longer renewDeadline".into(),
         Hindrance::GitRepoVolume { .. } => "let an init container clone the repository into an emptyDir".into(),
         Hindrance::DiskFull => "free space on the node's disk".into(),
         Hindrance::NoAddress => "enlarge the subnet, or lower maxPods to the addresses of a node".into(),

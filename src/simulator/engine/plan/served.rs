@@ -35,6 +35,8 @@ pub struct Served {
 #[derive(Clone, Debug)]
 pub enum OutsideInput {
     Request(Verb),
+    /// The sender of the next request. Only API servers with limits need that of a read.
+    Reader(clustersim_protocol::wire::user::UserInfo),
     /// Faults with their own times, which must not be in the past.
     Faults(Vec<FaultPlan>),
     /// Ends the fault with this number, or cancels it if it has not begun.

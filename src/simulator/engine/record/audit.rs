@@ -74,9 +74,12 @@ impl Audit {
 /// The object that a request changes. `None` for reads and dry runs.
 fn written(verb: &Verb) -> Option<Key> {
     match verb {
-        Verb::Get { .. } | Verb::List { .. } | Verb::ListAt { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
-            None
-        }
+        Verb::Get { .. }
+        | Verb::List { .. }
+        | Verb::ListAt { .. }
+        | Verb::Watch { .. }
+        | Verb::CancelWatch { .. }
+        | Verb::Counted(_) => None,
         Verb::Create { object } | Verb::Update { object, .. } => Some(object.key()),
         Verb::Patch { key, .. } | Verb::Delete { key, .. } => Some(key.clone()),
         Verb::Bind { pod, .. } | Verb::Evict { pod, .. } => Some(pod.clone()),

@@ -121,6 +121,7 @@ impl Writer<'_> {
             Hindrance::Rejected(why) => self.number(17u8).number(u32::from(why.status().unwrap_or(0))),
             Hindrance::ServerEnds(_) => self.number(18u8),
             Hindrance::GitRepoVolume { volume } => self.number(19u8).text(volume),
+            Hindrance::LostLease { deadline } => self.number(30u8).number(deadline.nanos()),
             Hindrance::NoAddress => self.number(40u8),
             Hindrance::NoNetworkAgent => self.number(41u8),
             Hindrance::Needs(call) => self.number(61u8).text(&call.path()),
@@ -144,6 +145,7 @@ impl Writer<'_> {
             Address::Etcdctl => self.number(12u8),
             Address::Outside => self.number(13u8),
             Address::Autoscaler => self.number(14u8),
+            Address::ApiClient(number) => self.number(15u8).number(number),
         }
     }
 }
@@ -212,6 +214,8 @@ fn what(out: &mut Writer, what: &What) {
         What::ProbeFailed { container, probe } => out.number(32u8).text(container).text(probe),
         What::Starved { lack, by } => out.number(140u8).number(*lack as u8).text(by.namespace()).text(by.name()),
         What::Relieved => out.number(141u8),
+        What::Strained(strain) => out.number(150u8).text(&serde_json::to_string(strain).expect("a fact has no maps")),
+        What::Eased { since } => out.number(151u8).number(since.nanos()),
         What::Hindered { container, by } => out.number(70u8).text(container).hindrance(by),
         // The names in these facts are as fixed as those in saved records.
         What::Scaling(scaling) => out.number(80u8).text(&serde_json::to_string(scaling).expect("a fact has no maps")),

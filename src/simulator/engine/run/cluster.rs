@@ -35,6 +35,7 @@ use clustersim_objects::kinds::lease::NODE_LEASES;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::etcd::{Applied, StoreSnapshot};
+use clustersim_protocol::wire::load::{ApiSample, RequestClass, RequestTally};
 use clustersim_protocol::wire::{
     Actor, Address, Conn, DiskRecord, Input, MachineId, Member, Message, NodeId, Outbox, Provision, Replica,
 };
@@ -81,6 +82,10 @@ pub struct Cluster {
     /// Its contents, until the observer has them.
     unrecorded_restore: Option<Box<StoreSnapshot>>,
     pub(super) servers: Vec<Option<Box<ApiServer>>>,
+    /// The requests to the servers that have ended.
+    tallies: SortedMap<RequestClass, RequestTally>,
+    /// The figures of those that have ended since the last sample, by their numbers.
+    last_figures: SortedMap<u16, ApiSample>,
     pub(super) managers: Vec<Option<Box<Manager>>>,
     pub(super) schedulers: Vec<Option<Box<Scheduler>>>,
     /// A process can't be copied, so a run with one is never forked.
@@ -193,6 +198,8 @@ impl Cluster {
             restored: None,
             unrecorded_restore: None,
             servers: (0..plan.api_servers.len()).map(|_| None).collect(),
+            tallies: SortedMap::new(),
+            last_figures: SortedMap::new(),
             managers: (0..plan.managers.len()).map(|_| None).collect(),
             schedulers: (0..plan.schedulers.len()).map(|_| None).collect(),
             upgraded: None,
@@ -377,6 +384,7 @@ impl Actors for Cluster {
             }
             Event::Etcdctl(input) => self.etcdctl.as_mut().expect(RUNNING).step(now, input, out),
             Event::Life(..)
+            | Event::ApiClient(..)
             | Event::Host(_)
             | Event::Fault { .. }
             | Event::Heartbeats(_)
@@ -407,7 +415,7 @@ impl Actors for Cluster {
             Address::Traffic(client) => deadline_of(self.clients[client as usize].as_ref()),
             Address::EtcdClient(client) => deadline_of(self.etcd_clients[client as usize].as_deref()),
             Address::Etcdctl => deadline_of(self.etcdctl.as_deref()),
-            Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => Time::NEVER,
+            Address::ApiBalancer | Address::Service(_) | Address::Pod(_) | Address::ApiClient(_) => Time::NEVER,
         }
     }
 

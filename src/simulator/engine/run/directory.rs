@@ -30,7 +30,7 @@ fn role_and_number(address: Address) -> (usize, usize) {
         Address::Outside => (10, 0),
         Address::Autoscaler => (11, 0),
         // These are not processes.
-        Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => (12, 0),
+        Address::ApiBalancer | Address::Service(_) | Address::Pod(_) | Address::ApiClient(_) => (12, 0),
     }
 }
 

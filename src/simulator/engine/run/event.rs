@@ -25,6 +25,7 @@ pub enum Event {
     Traffic(u32, Input<HttpResponse>),
     EtcdClient(u32, Input<ServerMessage>),
     Etcdctl(Input<ServerMessage>),
+    ApiClient(u32, Input<ClientMessage>),
     /// A process is started, stopped, frozen or thawed.
     Life(Address, LifeChange),
     /// An event of the host itself, for example of its network or disk models.
@@ -81,6 +82,8 @@ pub enum HostEvent {
     ContainerRuntime(MachineId),
     /// The container runtime that all machines share has work that is due.
     SharedContainerRuntime,
+    /// Work on the shared cores of a machine of the control plane may be done.
+    SharedTime(MachineId),
     /// The image registry has work that is due.
     Registry,
     /// A disk sync has finished. The number is the one that the host's storage assigned to it.
@@ -134,6 +137,7 @@ impl Event {
             Address::Traffic(client) => Event::Traffic(client, retype(input)),
             Address::EtcdClient(client) => Event::EtcdClient(client, retype(input)),
             Address::Etcdctl => Event::Etcdctl(retype(input)),
+            Address::ApiClient(client) => Event::ApiClient(client, retype(input)),
             Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => {
                 panic!("{to} is not an actor and cannot receive {input:?}")
             }
@@ -181,6 +185,9 @@ impl Event {
             (Address::Traffic(client), Message::HttpResponse(response)) => {
                 Event::Traffic(client, Input::Data(conn, response))
             }
+            (Address::ApiClient(client), Message::ApiResponse(response)) => {
+                Event::ApiClient(client, Input::Data(conn, response))
+            }
             (to, message) => panic!("{to} cannot receive {message:?}"),
         }
     }
@@ -203,6 +210,7 @@ impl Event {
             Event::EtcdClient(client, _) => Address::EtcdClient(*client),
             Event::Etcdctl(_) => Address::Etcdctl,
             Event::Life(..)
+            | Event::ApiClient(..)
             | Event::Host(_)
             | Event::Fault { .. }
             | Event::Heartbeats(_)
@@ -226,6 +234,7 @@ impl Event {
                 EventShape::from_input(input)
             }
             Event::Traffic(_, input) => EventShape::from_input(input),
+            Event::ApiClient(_, input) => EventShape::from_input(input),
             Event::Life(_, LifeChange::Start) => Tag::Start.with(0),
             Event::Life(_, LifeChange::Stop) => Tag::Stop.with(0),
             Event::Life(_, LifeChange::Freeze) => Tag::Freeze.with(0),

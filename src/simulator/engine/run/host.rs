@@ -6,7 +6,8 @@ use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{
-    Address, Boot, Conn, Effect, Fact, HttpResponse, Input, MachineId, Message, NetOp, NodeId, Server, What,
+    Address, Boot, ClientMessage, Conn, Effect, Fact, HttpResponse, Input, MachineId, Message, NetOp, NodeId, Server,
+    What,
 };
 
 use super::event::{HostEvent, Queue};
@@ -108,6 +109,33 @@ pub trait Host {
     fn deliver_to_pod(&mut self, _: Time, _: (u32, Input<HttpResponse>), _: Cause, _: &mut Queue) {
         unreachable!("only the simulated host has calls")
     }
+
+    /// Passes an input to the client of the API in a container.
+    fn deliver_to_api_client(&mut self, _: Time, _: (u32, Input<ClientMessage>), _: Cause, _: &mut Queue) {
+        unreachable!("only the simulated host has such clients")
+    }
+
+    /// Lets those clients sleep that only renew or read a Lease with a known outcome.
+    fn let_leases_sleep(&mut self, _now: Time) {}
+
+    /// Wakes them, and keeps them awake until a time.
+    fn wake_leases(&mut self, _now: Time, _until: Time, _queue: &mut Queue) {}
+
+    /// The renewals per second that they leave out.
+    fn sleeping_renewals(&self) -> f64 {
+        0.0
+    }
+
+    /// The overload of a process begins with this fact, or ends.
+    fn follow_strain(&mut self, _now: Time, _process: Address, _began: Option<Cause>) {}
+
+    /// The trouble that makes the requests of an API server take longer.
+    fn cause_of_strain(&self, _now: Time, _server: Address) -> Cause {
+        Cause::NONE
+    }
+
+    /// Load without requests takes this many cores of an API server's machine from now on.
+    fn set_steady_cores(&mut self, _now: Time, _server: Address, _cores: f64, _queue: &mut Queue) {}
 
     /// The host as the counter of requests and calls.
     fn counter(&mut self) -> Option<&mut dyn RequestCounter> {

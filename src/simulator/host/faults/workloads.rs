@@ -17,6 +17,7 @@ fn follow(on: &Containers, host: &mut SimHost, change: Change<'_>) {
         }
         host.arm_runtime(machine, change.queue);
     }
+    host.renew_api_clients(change.now, Some(change.cause), change.queue);
 }
 
 impl Effect for NewBehaviour {

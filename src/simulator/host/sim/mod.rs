@@ -6,6 +6,7 @@
 //! `host/faults` defines the effect of each fault. Invariant: a machine without power neither sends
 //! nor receives anything.
 
+mod containers;
 mod delays;
 mod imported;
 mod initial;
@@ -17,6 +18,7 @@ mod scheduler_alone;
 mod served;
 mod shells;
 mod snapshot;
+mod strain;
 mod trace_end;
 mod transport;
 mod way;
@@ -29,13 +31,12 @@ use clustersim_clients::proxy::{EndpointLog, NodeTable};
 use clustersim_controllers::autoscaler::metrics::RequestSource;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Uid};
-use clustersim_protocol::wire::container::RuntimeError;
-use clustersim_protocol::wire::container::{ContainerEvent, ContainerOp, PodIdentity};
+use clustersim_protocol::wire::container::{ContainerOp, PodIdentity};
 use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::reasons::Setback;
 use clustersim_protocol::wire::{
-    Address, Boot, Conn, DiskOp, Effect, Fact, HttpResponse, Input, MachineId, Member, Message, NodeId, Provision,
-    Server,
+    Address, Boot, ClientMessage, Conn, DiskOp, Effect, Fact, HttpResponse, Input, MachineId, Member, Message, NodeId,
+    Provision, Server, Work,
 };
 use nodes::holds::{Hold, Holds};
 #[doc(hidden)]
@@ -170,6 +171,8 @@ pub struct SimHost {
     clients: requests::clients::Clients,
     answerers: Map<PodIp, std::sync::Arc<requests::serving::Answerer>>,
     callers: requests::callers::Callers,
+    api_clients: requests::api_clients::ApiClients,
+    strains: strain::Strains,
     jobs: requests::jobs::Jobs,
     edges: requests::edges::Edges,
     pub(super) externals: requests::externals::Externals,
@@ -244,6 +247,8 @@ impl SimHost {
             clients: requests::clients::Clients::new(&plan),
             answerers: Map::default(),
             callers: requests::callers::Callers::default(),
+            api_clients: requests::api_clients::ApiClients::new(),
+            strains: strain::Strains::default(),
             jobs: requests::jobs::Jobs::default(),
             edges: requests::edges::Edges::new(plan.start),
             externals: requests::externals::Externals::new(&plan),
@@ -313,122 +318,6 @@ impl SimHost {
         queue.push(at, QueuedEvent::any(Event::Life(address, life), cause));
     }
 
-    /// Queues a wake-up of a machine's container runtime, unless one is queued that is early
-    /// enough.
-    pub(super) fn arm_runtime(&mut self, id: MachineId, queue: &mut Queue) {
-        let Some(runtime) = self.runtimes.get(&id) else { return };
-        let deadline = runtime.deadline();
-        let machine = &mut self.machines[id.0 as usize];
-        if deadline < machine.runtime_armed {
-            machine.runtime_armed = deadline;
-            SimHost::push_host(queue, deadline, HostEvent::ContainerRuntime(id), Cause::NONE);
-        }
-    }
-
-    /// Queues a wake-up of the registry, unless one is queued that is early enough.
-    pub(super) fn arm_registry(&mut self, queue: &mut Queue) {
-        let deadline = self.registry.deadline();
-        if deadline < self.registry_armed {
-            self.registry_armed = deadline;
-            SimHost::push_host(queue, deadline, HostEvent::Registry, Cause::NONE);
-        }
-    }
-
-    /// Runs the registry's due work, and passes finished pulls to the container runtimes.
-    fn wake_registry(&mut self, now: Time, queue: &mut Queue) {
-        // An earlier wake-up has replaced this one. If this one queued another, both chains of
-        // wake-ups would continue forever.
-        if self.registry_armed > now {
-            return;
-        }
-        self.registry_armed = Time::NEVER;
-        let mut pulls = std::mem::take(&mut self.pulls);
-        self.registry.wake(now, &mut pulls);
-        self.hand_out_pulls(now, pulls, queue);
-        self.arm_registry(queue);
-    }
-
-    pub(super) fn hand_out_pulls(&mut self, now: Time, mut pulls: Vec<PullResult>, queue: &mut Queue) {
-        for mut pull in pulls.drain(..) {
-            if pull.result.is_ok() && self.is_withdrawn(&pull.image) {
-                pull.result = Err(RuntimeError::ImageNotFound);
-            }
-            if let Some(runtime) = self.runtimes.get_mut(&pull.machine) {
-                runtime.pulled(now, &pull, &mut self.registry, &mut self.answers);
-                self.answer_kubelet(now, pull.machine, queue);
-            }
-        }
-        self.pulls = pulls;
-    }
-
-    fn wake_runtime(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
-        // An earlier wake-up has replaced this one, as in `wake_registry`.
-        if self.machine(id).runtime_armed > now {
-            return;
-        }
-        self.machine(id).runtime_armed = Time::NEVER;
-        let uncounted = self.runtimes.get(&id).map(|runtime| runtime.uncounted_pods(now)).unwrap_or_default();
-        for (pod, ip) in uncounted {
-            let requests_milli = self.requests_milli(ip, now);
-            self.runtimes.get_mut(&id).expect("the runtime exists").count_requests(&pod, requests_milli);
-        }
-        if let Some(runtime) = self.runtimes.get_mut(&id) {
-            runtime.wake(now, &mut self.workloads, &mut self.answers);
-        }
-        self.answer_kubelet(now, id, queue);
-        self.watch_starvation(now, id, queue);
-        self.arm_runtime(id, queue);
-    }
-
-    /// Delivers the responses of a container runtime to the kubelet of its machine, and resets the
-    /// connections of containers that exited.
-    fn answer_kubelet(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
-        let mut answers = std::mem::take(&mut self.answers);
-        let kubelet = self.machines[id.0 as usize].kubelet;
-        let silent = self.runtimes.get(&id).is_some_and(ContainerEngine::is_paused);
-        for Answer { asked, cause, event } in answers.drain(..) {
-            let cause = self.surge_behind(now, id, &event).or(cause);
-            assert!(
-                self.machines[id.0 as usize].powered,
-                "a container of a machine without power made progress: {event:?}"
-            );
-            if let ContainerEvent::Exited { container, .. } = &event
-                && let Some(ip) = self.runtimes[&id].address(&container.pod)
-            {
-                self.ended_pods.insert(ip, cause);
-                self.note_end_of_agent(id, ip, cause);
-                self.setbacks.last_pods.insert(ip, container.pod.clone());
-                self.stop_counting(now, Disturbed::Pod(ip), queue);
-            }
-            if let ContainerEvent::Started { container, result: Ok(()) } = &event {
-                // Only now may it be known that nothing listens on a port.
-                if let Some(ip) = self.runtimes[&id].address(&container.pod) {
-                    self.stop_counting(now, Disturbed::Pod(ip), queue);
-                }
-                if self.workloads.has_calls() {
-                    self.begin_checks(now, id, container, queue);
-                }
-            }
-            if self.shells.are_used {
-                self.follow_container(now, id, &event, queue);
-            }
-            if let ContainerEvent::Exited { .. } | ContainerEvent::SandboxStopped { .. } = event {
-                self.reset_dead_pods(now, id, cause, queue);
-            }
-            if silent && !event.is_without_runtime() {
-                self.runtimes.get_mut(&id).expect("the runtime exists").keep_untold(Answer { asked, cause, event });
-                continue;
-            }
-            if let Some(kubelet) = kubelet {
-                let input = Event::input(kubelet, Input::Container(Box::new(event)));
-                push(queue, now, input, asked.unwrap_or(Incarnation(0)), cause);
-            }
-        }
-        self.answers = answers;
-    }
-}
-
-impl SimHost {
     /// Handles the end of a sync. If the disk is stalled, the sync waits instead.
     fn synced(&mut self, now: Time, number: u64, cause: Cause, queue: &mut Queue) {
         if let Some(address) = self.storage.syncing(number).filter(|_| !self.weighs_nothing(cause)) {
@@ -482,6 +371,8 @@ impl Host for SimHost {
                 SimHost::push_life(queue, now, from, LifeChange::Stop, cause);
                 if let Address::Kubelet(_) = from {
                     self.finish_shutdown(now, self.processes[&from].machine, queue);
+                } else if let Address::Api(_) = from {
+                    self.restart_killed_server(now, from, cause, queue);
                 }
             }
             // `power_off` only queues the kubelet's stop, so the kubelet may take one more step at
@@ -513,6 +404,7 @@ impl Host for SimHost {
                 self.arm_runtime(machine, queue);
                 self.arm_registry(queue);
             }
+            Effect::Compute(id, Work::Shared { cpu }) => self.share_cores(now, (from, cause), (id, cpu), queue),
             Effect::Compute(id, work) => {
                 let machine = self.processes[&from].machine;
                 let done = self.machine(machine).cores.request(now, work);
@@ -594,6 +486,7 @@ impl Host for SimHost {
             HostEvent::ContainerRuntime(machine) => self.wake_runtime(now, machine, queue),
             HostEvent::SharedContainerRuntime => self.wake_shared_runtime(now, queue),
             HostEvent::Registry => self.wake_registry(now, queue),
+            HostEvent::SharedTime(machine) => self.wake_shared_time(now, machine, queue),
             HostEvent::Synced(number) => self.synced(now, number, cause, queue),
             HostEvent::HealthChecked(server) => self.check_health(now, server, queue),
             HostEvent::BalancerChecks(number) => self.check_targets(now, number, queue),
@@ -635,6 +528,7 @@ impl Host for SimHost {
         // Drop the process's dials, so that none opens a connection for the next incarnation.
         self.dialling.retain(|_, dial| !dial.is_from(address));
         self.end_connections_of(now, address, id, kernel_lives, cause, queue);
+        self.end_shared_work(now, address, queue);
         if matches!(address, Address::Api(_)) {
             self.queue_health_check(now, address, queue);
         }
@@ -715,10 +609,48 @@ impl Host for SimHost {
         match address {
             // If a healthy API server does not answer, it is waiting for an etcd member.
             Address::Api(_) if own.is_none() => {
-                any(&mut (1..=self.plan.etcd.len() as u16).map(|n| Address::Etcd(Member(n))))
+                let of_etcd = any(&mut (1..=self.plan.etcd.len() as u16).map(|n| Address::Etcd(Member(n))));
+                self.strains.of(now, address).or(of_etcd)
             }
-            _ => own,
+            Address::Etcd(_) => own.or(self.strains.of(now, address)),
+            _ => own.or(self.strains.any(now)),
         }
+    }
+
+    fn follow_strain(&mut self, now: Time, process: Address, began: Option<Cause>) {
+        self.strains.note(now, process, began);
+    }
+
+    fn cause_of_strain(&self, now: Time, server: Address) -> Cause {
+        let machine = &self.machines[self.processes[&server].machine.0 as usize];
+        let members = (1..=self.plan.etcd.len() as u16).map(|n| self.silenced_by(now, Address::Etcd(Member(n))));
+        members.fold(machine.slowed_by(), Cause::or)
+    }
+
+    fn set_steady_cores(&mut self, now: Time, server: Address, cores: f64, queue: &mut Queue) {
+        self.set_steady_load(now, server, cores, queue);
+    }
+
+    fn deliver_to_api_client(
+        &mut self,
+        now: Time,
+        input: (u32, Input<ClientMessage>),
+        cause: Cause,
+        queue: &mut Queue,
+    ) {
+        self.step_api_client(now, input, cause, queue);
+    }
+
+    fn let_leases_sleep(&mut self, now: Time) {
+        self.let_elections_sleep(now);
+    }
+
+    fn wake_leases(&mut self, now: Time, until: Time, queue: &mut Queue) {
+        self.wake_elections(now, until, queue);
+    }
+
+    fn sleeping_renewals(&self) -> f64 {
+        self.api_clients.sleeping_renewals()
     }
 
     fn left_unanswered_by(&mut self, now: Time, client: Address, request: Conn) -> Cause {

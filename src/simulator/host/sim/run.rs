@@ -126,6 +126,7 @@ impl Run {
         // Builds push their images without a request from any actor.
         engine.host.arm_registry(&mut engine.queue);
         engine.host.check_first_containers(&mut engine.queue);
+        engine.host.begin_first_api_clients(&mut engine.queue);
         let adapter = plan.served.as_ref().and_then(Adapter::new).map(Box::new);
         engine.host.start_first_shells(&mut engine.queue);
         Run { beside: Beside::new(&plan), plan, engine, replayed: 0, adapter, stuck_trace: None }
@@ -258,6 +259,7 @@ impl Run {
         ending.held_removals = engine.actors.held_removals();
         ending.denied_calls = engine.host.denied_calls(now, engine.actors.observer(), &engine.recorder);
         ending.response_times = engine.actors.response_times();
+        ending.api_requests = engine.actors.api_requests();
         ending.largest_pods = engine.host.starvations.largest_pods.clone();
         ending.overloads = engine.host.overloads.values().cloned().collect();
         (ending.throttles, ending.held_at_boot) = (engine.actors.throttles(), held_at_boot);
@@ -285,6 +287,7 @@ impl Run {
             ..Record::default()
         };
         record.assumptions.extend(engine.host.assumption_of_starvation());
+        record.assumptions.extend(plan.assumption_about_api(engine.faults()));
         record.assumptions.extend(adapter.iter().flat_map(|adapter| adapter.doubts()));
         record
             .assumptions

@@ -44,6 +44,10 @@ impl Run {
                 self.engine.rearm(Address::Outside);
                 id
             }
+            OutsideInput::Reader(user) => {
+                self.outside().send_next_as(user);
+                0
+            }
             OutsideInput::Faults(faults) => {
                 let first = self.engine.faults().len() as u64;
                 for fault in faults {

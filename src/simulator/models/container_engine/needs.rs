@@ -75,6 +75,16 @@ impl ContainerEngine {
         running.map_or(&[], |(container, sandbox)| workloads.needs(&sandbox.identity, &container.name, container.init))
     }
 
+    /// How a container uses the API. `None` for an init container, and for one that does not run.
+    pub fn api_use<'w>(
+        &self,
+        id: &ContainerId,
+        workloads: &'w Workloads,
+    ) -> Option<&'w std::sync::Arc<crate::engine::plan::ApiUse>> {
+        let container = self.containers.get(id).filter(|it| it.runs() && !it.init)?;
+        workloads.api_use(&self.sandboxes.get(&id.pod)?.identity, &container.name)
+    }
+
     pub fn running_containers(&self) -> impl Iterator<Item = &ContainerId> {
         self.containers.iter().filter(|(_, container)| container.runs()).map(|(id, _)| id)
     }

@@ -59,18 +59,7 @@ impl DataObject {
     }
 
     pub(super) fn size(&self) -> usize {
-        self.fields.keys().map(|key| key.len() + 4 + self.fields.get(key).map_or(0, json_size)).sum()
-    }
-}
-
-/// The length as JSON text, without escape characters.
-fn json_size(value: &Value) -> usize {
-    match value {
-        Value::Null | Value::Bool(_) => 4,
-        Value::Number(number) => number.to_string().len(),
-        Value::String(text) => text.len() + 2,
-        Value::Array(items) => 2 + items.iter().map(|item| json_size(item) + 1).sum::<usize>(),
-        Value::Object(fields) => 2 + fields.iter().map(|(key, value)| key.len() + 4 + json_size(value)).sum::<usize>(),
+        self.fields.size()
     }
 }
 

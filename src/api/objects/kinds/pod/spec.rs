@@ -115,6 +115,14 @@ pub struct ClaimTemplate {
 }
 
 impl PodSpec {
+    /// The bytes of commands, variables and other fields beyond those that the size of a pod or a
+    /// workload allows for.
+    pub(crate) fn bytes_beyond_usual(&self) -> usize {
+        const USUAL: usize = 400;
+        let of_containers = self.containers.iter().chain(&self.init_containers).map(|container| &container.rest);
+        of_containers.chain([&self.rest]).map(|rest| rest.size().saturating_sub(USUAL)).sum()
+    }
+
     /// Whether at least one volume uses a claim.
     pub fn uses_claims(&self) -> bool {
         self.volumes.iter().any(|volume| volume.persistent_volume_claim.is_some() || volume.ephemeral.is_some())

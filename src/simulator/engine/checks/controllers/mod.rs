@@ -222,6 +222,7 @@ impl Controllers {
             | Verb::ListAt { .. }
             | Verb::Submit(_)
             | Verb::Watch { .. }
+            | Verb::Counted(_)
             | Verb::CancelWatch { .. } => return,
             Verb::Create { object } | Verb::Update { object, .. } => object.kind(),
             Verb::Patch { key, .. } | Verb::Delete { key, .. } => key.kind(),
@@ -264,6 +265,7 @@ impl Controllers {
             | Verb::Watch { .. }
             | Verb::ListAt { .. }
             | Verb::Submit(_)
+            | Verb::Counted(_)
             | Verb::CancelWatch { .. } => {}
         }
     }

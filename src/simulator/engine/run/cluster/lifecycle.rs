@@ -133,7 +133,9 @@ impl Cluster {
                 self.etcdctl = Some(Box::new(Etcdctl::new(all, first, steps, stream("etcdctl"))));
             }
             Address::Outside => self.event_writer = Some(Box::new(EventWriter::new(stream("event writer")))),
-            Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => unreachable!("{address} is not an actor"),
+            Address::ApiBalancer | Address::Service(_) | Address::Pod(_) | Address::ApiClient(_) => {
+                unreachable!("{address} is not an actor")
+            }
         }
     }
 
@@ -145,7 +147,13 @@ impl Cluster {
                     databases[usize::from(member.0) - 1] = database.filter(|_| !self.provisioned.remove(&member));
                 }
             }
-            Address::Api(server) => *slot(&mut self.servers, server.0) = None,
+            Address::Api(server) => {
+                let Some(mut ended) = slot(&mut self.servers, server.0).take() else { return };
+                self.last_figures.extend(ended.take_sample(self.next_sample).map(|figures| (server.0, figures)));
+                for (class, tally) in ended.tallies() {
+                    self.tallies.entry(class.clone()).or_default().join(tally);
+                }
+            }
             Address::Manager(replica) => *slot(&mut self.managers, replica.0) = None,
             Address::Scheduler(replica) => *slot(&mut self.schedulers, replica.0) = None,
             Address::Kubelet(node) => self.kubelets[node.0 as usize] = None,
@@ -155,7 +163,8 @@ impl Cluster {
             Address::Traffic(client) => self.clients[client as usize] = None,
             Address::EtcdClient(client) => self.etcd_clients[client as usize] = None,
             Address::Etcdctl => self.etcdctl = None,
-            Address::Outside | Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => {}
+            Address::Outside | Address::ApiBalancer | Address::Service(_) | Address::Pod(_) | Address::ApiClient(_) => {
+            }
         }
     }
 }

@@ -8,6 +8,7 @@ use clustersim_base::{Duration, Order, Time};
 use clustersim_etcd::EtcdMember;
 use clustersim_etcd::raft::RaftRole;
 use clustersim_protocol::wire::etcd::Alarm;
+use clustersim_protocol::wire::load::{RequestClass, RequestTally};
 use clustersim_protocol::wire::{Address, Member};
 
 use super::{Cluster, NODE_SAMPLES_MAX};
@@ -97,7 +98,23 @@ impl Cluster {
             let commit_latency_p99 = latencies.get((latencies.len().saturating_sub(1)) * 99 / 100).copied();
             etcd.push(EtcdSample { commit_latency_p99, ..state_of(member.as_deref(), self.skipped) });
         }
-        Sample { at: now, nodes: Arc::clone(&self.requested), etcd, gpus: whole_gpus(self.observer.requested_gpus) }
+        let mut api = Vec::new();
+        for (server, number) in
+            self.servers.iter_mut().zip(1..).filter(|_| self.plan.timings.apiserver.capacity.is_some())
+        {
+            api.push(self.last_figures.remove(&number).or_else(|| server.as_mut()?.take_sample(now)));
+        }
+        let gpus = whole_gpus(self.observer.requested_gpus);
+        Sample { at: now, nodes: Arc::clone(&self.requested), etcd, gpus, api }
+    }
+
+    /// What has become of all requests to API servers with a capacity.
+    pub fn api_requests(&self) -> Vec<(RequestClass, RequestTally)> {
+        let mut all = self.tallies.clone();
+        for (class, tally) in self.servers.iter().flatten().flat_map(|server| server.tallies()) {
+            all.entry(class.clone()).or_default().join(tally);
+        }
+        all.into_iter().collect()
     }
 }
 
@@ -135,6 +152,9 @@ fn state_of(member: Option<&EtcdMember>, skipped: Totals) -> EtcdSample {
 /// where it has any.
 fn just_before(new: &Sample, last: &Sample, at: Time) -> Sample {
     let mut sample = Sample { at, ..last.clone() };
+    for server in sample.api.iter_mut().flatten() {
+        (server.answered, server.refused, server.latency_p99, server.list_latency_p99) = (0, 0, None, None);
+    }
     for (old, new) in sample.etcd.iter_mut().zip(&new.etcd) {
         old.commit_latency_p99 = None;
         if old.role != Role::Down && new.role != Role::Down {

@@ -30,7 +30,7 @@ impl Cluster {
         let Some(leader) = statuses.iter().find(|status| status.role == RaftRole::Leader) else { return false };
         let in_step = statuses.iter().filter(|it| (it.term, it.leader) == (leader.term, leader.leader)).count();
         in_step * 2 > self.plan().etcd_initial
-            && self.servers.iter().flatten().all(|server| server.is_ready())
+            && self.servers.iter().flatten().all(|server| server.is_ready() && !server.is_busy())
             && self.managers.iter().flatten().any(|manager| manager.watches_leases())
     }
 
@@ -97,6 +97,9 @@ impl Routine {
 impl<A: Actors, H: Host> Engine<A, H> {
     pub(super) fn let_control_plane_sleep(&mut self) {
         let now = self.now;
+        if self.quiet.sleepers.control_plane {
+            self.host.let_leases_sleep(now);
+        }
         for routine in Routine::ALL {
             let is_awake = self.quiet.sleepers.control_plane && !self.quiet.asleep.contains(&routine);
             if is_awake && routine.may_sleep(self.cluster()) {
@@ -107,6 +110,15 @@ impl<A: Actors, H: Host> Engine<A, H> {
                     self.quiet.skipped.begin(now, rate);
                 }
             }
+        }
+    }
+
+    /// Counts the renewals that the Leases of workloads leave out from now on.
+    pub(super) fn follow_sleeping_leases(&mut self) {
+        let rate = Rate::per_second(self.host.sleeping_renewals(), Rewrites::space_of(LEASE_BYTES));
+        if rate != self.quiet.of_leases {
+            self.quiet.skipped.end(self.now, std::mem::replace(&mut self.quiet.of_leases, rate));
+            self.quiet.skipped.begin(self.now, rate);
         }
     }
 

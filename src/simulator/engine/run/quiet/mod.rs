@@ -9,6 +9,7 @@
 //! | one node's renewals, statuses and bookmarks | `nodes.rs` | all runs |
 //! | Raft's heartbeats, the leaders' Leases, watches with compaction | `control_plane.rs` | all runs |
 //! | one client's requests | `requests.rs` | all runs |
+//! | the candidates for the Lease of a workload | `host/sim/requests/api_clients.rs` | all runs |
 //! | the work of each second | `seconds.rs` | runs of more than an hour |
 //!
 //! A fault wakes the routines within its [`Reach`] when it begins and ends, and a little earlier if
@@ -79,8 +80,17 @@ pub struct Quiet {
     /// Whether the control plane had settled and was healthy at the last second.
     is_calm: bool,
     skipped: skipped::Skipped,
+    /// The part of its rate that is the Leases of workloads.
+    of_leases: skipped::Rate,
     /// The next time at which an expectation needs the requests so far.
     next_cut: Time,
+}
+
+impl Quiet {
+    /// The writes per second that are not simulated.
+    pub fn sleeping_writes(&self) -> f64 {
+        self.skipped.writes_per_second()
+    }
 }
 
 impl<A: Actors, H: Host> Engine<A, H> {
@@ -138,6 +148,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         } else if self.quiet.is_calm {
             self.wake(&Reach::Everything, self.now + SETTLING);
         }
+        self.follow_sleeping_leases();
         self.cluster().skipped = self.quiet.skipped.totals(self.now);
     }
 
@@ -153,6 +164,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
     pub(super) fn wake(&mut self, reach: &Reach, until: Time) {
         if !self.quiet.sleepers.nodes && !self.quiet.sleepers.control_plane {
             return;
+        }
+        if *reach != Reach::Pods {
+            self.host.wake_leases(self.now, until, &mut self.queue);
         }
         let mut nodes = Vec::new();
         for (node, number) in self.cluster().cloud.table.nodes().zip(0..) {

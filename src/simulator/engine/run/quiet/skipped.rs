@@ -9,7 +9,7 @@ use clustersim_etcd::store::Rewrites;
 use crate::engine::plan::Plan;
 
 /// Writes and bytes per second.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, PartialEq)]
 pub(super) struct Rate {
     writes: f64,
     bytes: f64,
@@ -18,7 +18,10 @@ pub(super) struct Rate {
 impl Rate {
     /// One write of this size in each period.
     pub fn every(period: Duration, bytes: u64) -> Rate {
-        let writes = 1.0 / period.as_secs_f64();
+        Rate::per_second(1.0 / period.as_secs_f64(), bytes)
+    }
+
+    pub fn per_second(writes: f64, bytes: u64) -> Rate {
         Rate { writes, bytes: writes * bytes as f64 }
     }
 
@@ -62,6 +65,10 @@ impl Skipped {
     pub fn new(plan: &Plan) -> Skipped {
         let history = plan.timings.apiserver.compaction_interval.min(plan.duration).as_secs_f64() * 2.0;
         Skipped { history, since: plan.start, ..Skipped::default() }
+    }
+
+    pub fn writes_per_second(&self) -> f64 {
+        self.rate.writes
     }
 
     /// A routine with this rate falls asleep.

@@ -191,6 +191,7 @@ impl SimHost {
             runtime.set_speed_milli(of_runtime);
         }
         self.update_servers(now, id, queue);
+        self.update_shared_speed(now, id, queue);
         let mut pulls = Vec::new();
         self.registry.set_interface(now, id, network, &mut pulls);
         self.hand_out_pulls(now, pulls, queue);

@@ -33,6 +33,7 @@ pub struct SimMachine {
     pub slowed: Vec<Slowdown>,
     /// The faults that pause the daemon of the machine's container runtime.
     pub runtime_pauses: Vec<(u32, Cause)>,
+    pub name: clustersim_base::Name,
     pub zone: clustersim_base::Name,
     /// The kubelet, if the machine is a worker node.
     pub kubelet: Option<Address>,
@@ -74,11 +75,12 @@ impl SimMachine {
             frozen: None,
             boot: Incarnation(1),
             disk: Box::new(disk),
-            cores: Cores::new(machine.cores, WorkTimes::default()),
+            cores: Cores::new(machine.cores, WorkTimes::with_disk(machine.fsync.mean())),
             bandwidth: machine.bandwidth,
             waiting: Vec::new(),
             slowed: Vec::new(),
             runtime_pauses: Vec::new(),
+            name: machine.name.clone(),
             zone: machine.zone.clone(),
             kubelet: None,
             holds: Holds::default(),

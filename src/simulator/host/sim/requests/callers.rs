@@ -249,6 +249,9 @@ impl SimHost {
         cause: Cause,
         queue: &mut Queue,
     ) {
+        if self.workloads.uses_api() {
+            self.end_api_clients(now, machine, resets, cause, queue);
+        }
         if !self.workloads.has_calls() {
             return;
         }

@@ -106,7 +106,8 @@ impl SimHost {
     pub(in crate::host::sim) fn machine_of_dialler(&self, address: Address) -> Option<MachineId> {
         match self.processes.get(&address) {
             Some(process) => process.up.then_some(process.machine),
-            None => self.clients.get(address).map(|client| client.machine),
+            None => (self.clients.get(address).map(|client| client.machine))
+                .or_else(|| Some(self.api_clients.place_of(address)?.0)),
         }
     }
 

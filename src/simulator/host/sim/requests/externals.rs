@@ -4,11 +4,11 @@
 use clustersim_base::{Cause, Duration, Name, SortedMap, Time};
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::reasons::Setback;
-use clustersim_protocol::wire::{Address, Conn, HttpResponse, MachineId};
+use clustersim_protocol::wire::{Address, Conn, HttpResponse, MachineId, Server};
 
-use crate::engine::Queue;
-use crate::engine::plan::{Down, ExternalTrouble, Plan};
+use crate::engine::plan::{Down, ExternalTrouble, Plan, is_api_server};
 use crate::engine::run::event::HostEvent;
+use crate::engine::{Host, Queue};
 use crate::host::sim::SimHost;
 use crate::host::sim::way::route::Way;
 use crate::models::distribution::Distribution;
@@ -21,6 +21,8 @@ pub(in crate::host) struct Externals {
     /// The names and usual latencies, in the order of the names and of the addresses.
     hosts: Vec<(Name, Distribution)>,
     pub(in crate::host::sim) machine: MachineId,
+    /// Whether one of the hosts is the Service `kubernetes`.
+    pub(in crate::host::sim) has_api_server: bool,
     /// The active faults by their numbers. The last one of a host counts.
     pub troubles: SortedMap<u32, (ExternalTrouble, Cause)>,
 }
@@ -31,6 +33,7 @@ impl Externals {
         Externals {
             hosts: plan.external.iter().map(|(host, latency)| (host.clone(), latency.clone())).collect(),
             machine: MachineId(plan.machines.len().saturating_sub(1) as u32),
+            has_api_server: plan.external.keys().any(|host| is_api_server(host, "default")),
             troubles: SortedMap::new(),
         }
     }
@@ -50,7 +53,36 @@ impl Externals {
 }
 
 impl SimHost {
-    pub(in crate::host::sim) fn way_to_external(&self, host: &Name) -> Way {
+    /// Whether the Service `kubernetes` has an endpoint.
+    pub(in crate::host::sim) fn has_api_server(&self) -> bool {
+        let mut servers = (1..=self.plan.api_servers.len() as u16).map(|n| &self.processes[&Address::Api(Server(n))]);
+        servers.any(|server| server.balanced)
+    }
+
+    /// The way from a machine to this host, if it is the Service `kubernetes` and no API server
+    /// answers there.
+    pub(in crate::host::sim) fn way_without_api(&self, now: Time, from: MachineId, host: &Name) -> Option<Way> {
+        if !self.externals.has_api_server || !is_api_server(host, "default") {
+            return None;
+        }
+        let cause = || self.silenced_by(now, Address::ApiBalancer);
+        if self.machines[from.0 as usize].lost_api_at.is_some() {
+            let setback = Setback::TimedOut { pod: Name::default(), from: Name::default(), is_busy: false };
+            return Some(Way::Silent {
+                again: None,
+                cause: self.links.cut_around(from).unwrap_or_else(cause),
+                setback,
+            });
+        }
+        // A cluster that runs from the start had its servers before they have booted here.
+        let is_down = !self.has_api_server() && !cause().is_none();
+        is_down.then(|| Way::Refused { cause: cause(), setback: Setback::NotListening { pod: Name::default() } })
+    }
+
+    pub(in crate::host::sim) fn way_to_external(&self, now: Time, from: MachineId, host: &Name) -> Way {
+        if let Some(way) = self.way_without_api(now, from, host) {
+            return way;
+        }
         let Some(pod) = self.externals.address_of(host) else {
             return Way::Refused { cause: Cause::NONE, setback: Setback::UnknownHost };
         };

@@ -164,7 +164,11 @@ impl SimHost {
         };
         let (mut station, calls) = match self.externals.at(pod) {
             Some((host, latency)) => {
-                (station(latency, None, Time::NEVER, self.externals.trouble(host).is_none()), None)
+                let is_reached = |from: u32| self.way_without_api(now, MachineId(from), host).is_none();
+                let mut running = (0..self.machines.len() as u32).filter(|from| self.machines[*from as usize].runs());
+                let is_clear = self.externals.trouble(host).is_none()
+                    && (!self.externals.has_api_server || running.all(is_reached));
+                (station(latency, None, Time::NEVER, is_clear), None)
             }
             None => {
                 let answerer = self.answerer(now, machine, pod)?;

@@ -8,6 +8,7 @@
 //! calls of one request, probe or check. A failure travels up as a `Setback::Call` with the cause
 //! of the deepest call; for a timeout, `blame.rs` follows the open calls down.
 
+pub(super) mod api_clients;
 pub(super) mod blame;
 pub(super) mod callers;
 pub(super) mod clients;

@@ -154,7 +154,13 @@ impl<'p> Alone<'p> {
             let all = &mut self.run.engine.recorder.samples;
             let unchanged = all.last().map(|last| &last.nodes).filter(|nodes| ***nodes == *self.requested);
             let nodes = unchanged.map_or_else(|| self.requested[..].into(), Arc::clone);
-            all.push(Sample { at: self.next_sample, nodes, etcd: Vec::new(), gpus: whole_gpus(self.requested_gpus) });
+            all.push(Sample {
+                at: self.next_sample,
+                nodes,
+                etcd: Vec::new(),
+                gpus: whole_gpus(self.requested_gpus),
+                api: Vec::new(),
+            });
             if self.run.plan.expected_length.is_some() && all.len() as u64 > 2 * SAMPLES {
                 samples::halve(all);
                 self.sample_every = self.sample_every * 2;

@@ -145,6 +145,7 @@ impl Adapter {
             }
             other @ (OutsideInput::Faults(_)
             | OutsideInput::Hit(_)
+            | OutsideInput::Reader(_)
             | OutsideInput::BeginStep(_)
             | OutsideInput::EndFault(_)
             | OutsideInput::AddNode(_)

@@ -14,6 +14,7 @@ use crate::engine::Queue;
 use crate::engine::plan::Heartbeats;
 use crate::engine::run::event::{Event, HostEvent, push};
 use crate::host::sim::nodes::holds::Hold;
+use crate::host::sim::requests::counted::Disturbed;
 use crate::host::sim::way::Progress;
 use crate::host::sim::way::route::Way;
 use crate::host::sim::{SimHost, Unanswered};
@@ -390,7 +391,7 @@ impl SimHost {
                 // Keep-alives count from the last message.
                 end.arrival(now);
             }
-            let incarnation = self.processes[&to].incarnation;
+            let incarnation = self.processes.get(&to).map_or(Incarnation(0), |process| process.incarnation);
             return push(queue, at, Event::data(to, conn, message), incarnation, cause);
         }
         let delay = self.delay(light, link, here, there);
@@ -653,6 +654,9 @@ impl SimHost {
         let sees = process.healthy && process.up && !process.holds.any(Hold::Still) && self.runs(process.machine);
         let is_cut_off = self.leaves_balancer(process.machine);
         self.processes.get_mut(&server).expect("the host knows every process").balanced = sees && !is_cut_off;
+        if self.externals.has_api_server && !self.has_api_server() {
+            self.stop_counting(now, Disturbed::Everything, queue);
+        }
         if is_cut_off {
             // No link of these clients is ever cut, so they would not notice it by themselves.
             for client in [Address::Operator, Address::Proxy, Address::Outside] {

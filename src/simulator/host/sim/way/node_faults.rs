@@ -82,7 +82,9 @@ impl SimHost {
         if self.way.faults.lost_routes.is_empty() {
             return None;
         }
-        let ip = if let Address::Pod(ip) = address { ip } else { self.clients.get(address)?.pod? };
+        let of_client =
+            || self.clients.get(address).map_or_else(|| Some(self.api_clients.place_of(address)?.1), |it| it.pod);
+        let ip = if let Address::Pod(ip) = address { ip } else { of_client()? };
         let applies = |route: &&LostRoute| {
             self.runtimes.get(&route.machine).and_then(|runtime| runtime.pod_at(ip)) == Some(&route.pod)
         };

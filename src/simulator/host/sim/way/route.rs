@@ -55,7 +55,11 @@ impl SimHost {
         backend.into_iter().for_each(|backend| self.note_backend(dial.from, conn, backend));
         match way {
             Ok(Some(Arrival { pod, machine, cause })) => Way::To { pod, machine, cause },
-            Ok(None) => self.way_to_external(if let Callee::External(host) = &to.callee { host } else { &to.host }),
+            Ok(None) => self.way_to_external(
+                now,
+                from.machine,
+                if let Callee::External(host) = &to.callee { host } else { &to.host },
+            ),
             Err(Stop { cause, setback, is_silent: true, again }) => Way::Silent { again, cause, setback },
             Err(Stop { cause, setback, .. }) => Way::Refused { cause, setback },
         }
