@@ -16,9 +16,9 @@ import sys
 import tempfile
 import time
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 CONTROLLERS = "clusterrole-aggregation-controller,serviceaccount-controller,serviceaccount-token-controller"
@@ -29,6 +29,7 @@ class Server:
     folder: Path
     port: int
     token: str
+    pids: dict[str, int] = field(default_factory=dict)
 
     def get(self, path: str) -> bytes:
         request = urllib.request.Request(f"https://127.0.0.1:{self.port}/{path}")
@@ -68,8 +69,11 @@ def free_port() -> int:
 
 
 @contextmanager
-def real_server(programs: Path, controllers: str = "") -> Iterator[Server]:
-    """Starts etcd, kube-apiserver, and these controllers. The user and the issuer are those of `sim serve`."""
+def real_server(programs: Path, controllers: str = "", flags: Sequence[str] = ()) -> Iterator[Server]:
+    """Starts etcd, kube-apiserver with further flags, and these controllers.
+
+    The user and the issuer are those of `sim serve`.
+    """
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
 
@@ -77,6 +81,7 @@ def real_server(programs: Path, controllers: str = "") -> Iterator[Server]:
             process = subprocess.Popen([programs / name, *arguments], cwd=folder, stdout=log, stderr=log)
             stack.callback(process.wait)
             stack.callback(process.kill)
+            server.pids[name] = process.pid
 
         log = stack.enter_context(open(folder / "log", "w"))
         server = Server(folder, free_port(), secrets.token_hex())
@@ -99,6 +104,7 @@ def real_server(programs: Path, controllers: str = "") -> Iterator[Server]:
             "--service-account-key-file=key",
             "--service-account-signing-key-file=key",
             "--service-cluster-ip-range=10.96.0.0/16",
+            *flags,
         )
         for _ in range(180):
             try:
