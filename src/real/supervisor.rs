@@ -126,6 +126,10 @@ pub fn unsupported(plan: &Plan) -> Vec<String> {
     if plan.has_calls() || plan.traffic.iter().any(|source| source.outliers.is_some()) {
         why.push("\"calls\", \"needs\", \"errorRate\" and \"outlierDetection\" can only be simulated".to_owned());
     }
+    let has_stored = plan.timings.apiserver.capacity.as_ref().is_some_and(|capacity| !capacity.stored.is_empty());
+    if has_stored || plan.all_behaviours().any(Behaviour::uses_api) {
+        why.push("\"api\", \"leaderElection\" and \"cluster.stored\" can only be simulated".to_owned());
+    }
     if plan.behaviours.values().any(Behaviour::has_limits) {
         why.push("\"serving\" in behaviours can only be simulated".to_owned());
     }

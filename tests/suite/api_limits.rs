@@ -11,6 +11,7 @@ use clustersim_simulator::engine::record::Record;
 use serde_json::{Value, json};
 
 use crate::convergence::generator::Dice;
+use crate::program::{complaints, sim, status};
 use crate::runs::{self, effort, for_each, for_seeds};
 
 /// Has the Deployments `agent` and `operator`. The operator holds a Lease.
@@ -263,4 +264,11 @@ fn wrong_requests_are_refused_with_their_place() {
         let errors = clustersim_scenario::check(&source, &[format!("behaviours.agent={behaviour}")]).unwrap_err();
         assert!(errors[0].to_string().contains(words), "{behaviour}: {}", errors[0]);
     }
+}
+
+#[test]
+fn a_real_run_refuses_the_clients_that_it_would_lack() {
+    let output = sim(".", &["validate", CLUSTER, "--no-output"]);
+    assert_eq!(status(&output), 2);
+    assert!(complaints(&output).contains("\"leaderElection\" and"), "{}", complaints(&output));
 }

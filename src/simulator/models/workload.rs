@@ -189,7 +189,8 @@ impl Behaviour {
         self.serving.is_some() || self.containers.values().any(|container| container.serving.is_some())
     }
 
-    fn uses_api(&self) -> bool {
+    /// Whether any container sends requests to the API, or holds a Lease.
+    pub fn uses_api(&self) -> bool {
         self.api.is_some() || self.containers.values().any(Behaviour::uses_api)
     }
 
