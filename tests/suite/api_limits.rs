@@ -1,6 +1,8 @@
 //! The limits of the control plane, and pods as its clients. `tests/upstream-types/loads.py`
 //! compares the costs with those of a real server.
 
+use std::collections::BTreeSet;
+
 use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::Duration;
 use clustersim_protocol::wire::fact::What;
@@ -170,6 +172,18 @@ fn a_lease_is_lost_in_the_same_outages_with_and_without_sleep() {
             }
         }
     });
+}
+
+#[test]
+fn a_loop_of_kills_has_the_same_harms_with_and_without_sleep() {
+    let [sleeping, exact] = [false, true].map(|exact| {
+        let record = runs::simulate("api-overload", 2, &[], Options { exact, ..Options::default() });
+        let report = Report::new(&record);
+        let harms = report.answer().harms.iter().map(|harm| (harm.kind, harm.subject.clone()));
+        (record.held(), BTreeSet::from_iter(harms))
+    });
+    assert!(sleeping.0);
+    assert_eq!(sleeping, exact);
 }
 
 /// The real control plane took 8.1 s, and 0.8 s with the higher rate. Only it was measured, so the

@@ -117,10 +117,12 @@ fn compare_most(plans: &[Plan]) -> usize {
     compared.into_iter().flatten().filter(|skipped| *skipped > 0).count()
 }
 
-/// The shipped scenarios that have a cluster, each cut off after a time.
+/// The shipped scenarios that have a cluster, each cut off after a time. In `api-overload`, the CPU
+/// time of one heartbeat moves all later kills, so `api_limits.rs` compares its harms instead.
 fn shipped_clusters(seed: u64, longest: Duration) -> Vec<Plan> {
     let plans = clustersim_scenario::shipped().iter().map(|shipped| plan_of(shipped.name, &[&format!("seed={seed}")]));
-    plans.filter(|plan| !plan.nodes.is_empty()).map(|plan| Plan { stop_after: Some(longest), ..plan }).collect()
+    let clusters = plans.filter(|plan| !plan.nodes.is_empty() && *plan.name != *"api-overload");
+    clusters.map(|plan| Plan { stop_after: Some(longest), ..plan }).collect()
 }
 
 /// A random plan of the swarm tests, long enough for the control plane to settle. Odd seeds leave
