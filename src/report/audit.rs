@@ -90,7 +90,8 @@ impl Line {
     fn new(exchange: &Exchange) -> Line {
         let Exchange { client, account, received, answered, .. } = *exchange;
         let mut key = exchange.key.clone();
-        let (verb, subresource, request) = request(&key, &exchange.request);
+        let (verb, subresource) = exchange.request.as_write().expect("the audit collects no reads");
+        let (verb, request) = (verb.name(), body(&key, &exchange.request));
         let mut code = success(verb);
         let done = json!({ "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": code });
         let body = match &exchange.response {
@@ -185,55 +186,32 @@ impl Line {
     }
 }
 
-/// The verb, the subresource and the body of a write.
-fn request(key: &Key, verb: &Verb) -> (&'static str, Option<&'static str>, Value) {
+/// The body of a write.
+fn body(key: &Key, verb: &Verb) -> Value {
     let metadata = json!({ "name": key.name(), "namespace": key.namespace() });
-    let subresource = |part: &Part| match part {
-        Part::Main => None,
-        Part::Status => Some("status"),
-        Part::Scale => Some("scale"),
-        Part::Finalize => Some("finalize"),
-        Part::Resize => Some("resize"),
-        Part::EphemeralContainers => Some("ephemeralcontainers"),
-        Part::Approval => Some("approval"),
-    };
     match verb {
-        Verb::Create { object } => ("create", None, object.to_json()),
-        Verb::Update { object, part: Part::Scale, .. } => ("update", Some("scale"), scale(&object.to_json())),
-        Verb::Update { object, part, revision } => {
-            ("update", subresource(part), revision.map_or_else(|| object.to_json(), |it| object.as_served(it)))
-        }
-        Verb::Patch { patch, part, .. } => {
-            let body = match patch {
-                Patch::Merge(body) | Patch::Strategic(body) | Patch::Json(body) => body.clone(),
-                Patch::Status { object, uid } => {
-                    json!({ "metadata": { "uid": uid }, "status": object.to_json()["status"] })
-                }
-                Patch::Condition { condition, .. } => json!({ "status": { "conditions": [condition] } }),
-            };
-            ("patch", subresource(part), body)
-        }
-        Verb::Delete { options, .. } => ("delete", None, delete_options(options)),
+        Verb::Create { object } => object.to_json(),
+        Verb::Update { object, part: Part::Scale, .. } => scale(&object.to_json()),
+        Verb::Update { object, revision, .. } => revision.map_or_else(|| object.to_json(), |it| object.as_served(it)),
+        Verb::Patch { patch, .. } => body_of_patch(patch),
+        Verb::Delete { options, .. } => delete_options(options),
         Verb::Bind { node, .. } => {
             let target = json!({ "kind": "Node", "name": node });
-            let body = json!({ "kind": "Binding", "apiVersion": "v1", "metadata": metadata, "target": target });
-            ("create", Some("binding"), body)
+            json!({ "kind": "Binding", "apiVersion": "v1", "metadata": metadata, "target": target })
         }
         Verb::Evict { options, .. } => {
             let mut body = json!({ "kind": "Eviction", "apiVersion": "policy/v1", "metadata": metadata });
             body["deleteOptions"] = delete_options(options);
-            ("create", Some("eviction"), body)
+            body
         }
         Verb::Submit(submission) => match &submission.change {
-            Change::Create(body) => ("create", None, body.clone()),
-            Change::Replace(body) => ("update", subresource(&submission.part), body.clone()),
-            Change::Patch(patch) => {
-                request(key, &Verb::Patch { key: key.clone(), patch: patch.clone(), part: submission.part })
-            }
-            Change::Apply { config, .. } => ("patch", subresource(&submission.part), config.clone()),
-            Change::Delete(options) => ("delete", None, options.clone()),
-            Change::Bind(body) => ("create", Some("binding"), body.clone()),
-            Change::Evict(body) => ("create", Some("eviction"), body.clone()),
+            Change::Patch(patch) => body_of_patch(patch),
+            Change::Create(body)
+            | Change::Replace(body)
+            | Change::Apply { config: body, .. }
+            | Change::Delete(body)
+            | Change::Bind(body)
+            | Change::Evict(body) => body.clone(),
         },
         Verb::Get { .. }
         | Verb::List { .. }
@@ -243,6 +221,14 @@ fn request(key: &Key, verb: &Verb) -> (&'static str, Option<&'static str>, Value
         | Verb::Counted(_) => {
             unreachable!("the audit collects no reads")
         }
+    }
+}
+
+fn body_of_patch(patch: &Patch) -> Value {
+    match patch {
+        Patch::Merge(body) | Patch::Strategic(body) | Patch::Json(body) => body.clone(),
+        Patch::Status { object, uid } => json!({ "metadata": { "uid": uid }, "status": object.to_json()["status"] }),
+        Patch::Condition { condition, .. } => json!({ "status": { "conditions": [condition] } }),
     }
 }
 

@@ -8,7 +8,8 @@ use clustersim_objects::{Key, Kind, LabelSelector, List, Object, Stored, Uid};
 use serde::{Deserialize, Serialize};
 
 use super::field_selector::FieldTerm;
-use super::submission::{Details, Submission, Submitted};
+use super::load::ApiVerb;
+use super::submission::{Change, Details, Submission, Submitted};
 
 /// A client's request on its connection. Every response carries the request's id. A watch gets many
 /// responses.
@@ -101,6 +102,35 @@ pub enum Verb {
     Counted(Box<super::load::Counted>),
 }
 
+impl Verb {
+    /// The verb and the subresource of a write, as FlowSchemas and the audit log name them.
+    /// `None` for a request that changes no object.
+    pub fn as_write(&self) -> Option<(ApiVerb, Option<&'static str>)> {
+        Some(match self {
+            Verb::Create { .. } => (ApiVerb::Create, None),
+            Verb::Update { part, .. } => (ApiVerb::Update, part.subresource()),
+            Verb::Patch { part, .. } => (ApiVerb::Patch, part.subresource()),
+            Verb::Delete { .. } => (ApiVerb::Delete, None),
+            Verb::Bind { .. } => (ApiVerb::Create, Some("binding")),
+            Verb::Evict { .. } => (ApiVerb::Create, Some("eviction")),
+            Verb::Submit(submission) => match submission.change {
+                Change::Create(_) => (ApiVerb::Create, None),
+                Change::Replace(_) => (ApiVerb::Update, submission.part.subresource()),
+                Change::Patch(_) | Change::Apply { .. } => (ApiVerb::Patch, submission.part.subresource()),
+                Change::Delete(_) => (ApiVerb::Delete, None),
+                Change::Bind(_) => (ApiVerb::Create, Some("binding")),
+                Change::Evict(_) => (ApiVerb::Create, Some("eviction")),
+            },
+            Verb::Get { .. }
+            | Verb::List { .. }
+            | Verb::ListAt { .. }
+            | Verb::Watch { .. }
+            | Verb::CancelWatch { .. }
+            | Verb::Counted(_) => return None,
+        })
+    }
+}
+
 /// The part of an object that a write changes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Part {
@@ -118,6 +148,20 @@ pub enum Part {
     EphemeralContainers,
     /// `/approval`: only the conditions of a CertificateSigningRequest are written.
     Approval,
+}
+
+impl Part {
+    fn subresource(self) -> Option<&'static str> {
+        match self {
+            Part::Main => None,
+            Part::Status => Some("status"),
+            Part::Scale => Some("scale"),
+            Part::Finalize => Some("finalize"),
+            Part::Resize => Some("resize"),
+            Part::EphemeralContainers => Some("ephemeralcontainers"),
+            Part::Approval => Some("approval"),
+        }
+    }
 }
 
 /// Selects the objects of a kind for a list or watch. An object must match every field that is set.

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use clustersim_base::{Name, Revision};
 use clustersim_objects::Kind;
 use clustersim_protocol::wire::Address;
-use clustersim_protocol::wire::api::{Part, Scope, Verb};
+use clustersim_protocol::wire::api::{Scope, Verb};
 use clustersim_protocol::wire::load::{
     ApiResource, ApiVerb, Counted, CountedAction, Encoding, ListSource, Selection, Sender,
 };
-use clustersim_protocol::wire::submission::Change;
 
 use super::Load;
 use super::costs::{Cost, Costs, Listed, Volume};
@@ -111,28 +110,19 @@ impl ApiServer {
                 plain(ApiVerb::Get, resource, Name::new(key.namespace()), cost)
             }
             Verb::CancelWatch { .. } => unreachable!("the end of a watch is no request"),
-            Verb::Create { .. } => self.of_write(load, verb, ApiVerb::Create, ""),
-            Verb::Update { part, .. } => self.of_write(load, verb, ApiVerb::Update, subresource(*part)),
-            Verb::Patch { part, .. } => self.of_write(load, verb, ApiVerb::Patch, subresource(*part)),
-            Verb::Delete { .. } => self.of_write(load, verb, ApiVerb::Delete, ""),
-            Verb::Bind { .. } => self.of_write(load, verb, ApiVerb::Create, "binding"),
-            Verb::Evict { .. } => self.of_write(load, verb, ApiVerb::Create, "eviction"),
-            Verb::Submit(submission) => {
-                let part = subresource(submission.part);
-                let (named, part) = match submission.change {
-                    Change::Create(_) => (ApiVerb::Create, part),
-                    Change::Replace(_) => (ApiVerb::Update, part),
-                    Change::Patch(_) | Change::Apply { .. } => (ApiVerb::Patch, part),
-                    Change::Delete(_) => (ApiVerb::Delete, part),
-                    Change::Bind(_) => (ApiVerb::Create, "binding"),
-                    Change::Evict(_) => (ApiVerb::Create, "eviction"),
-                };
-                self.of_write(load, verb, named, part)
-            }
+            Verb::Create { .. }
+            | Verb::Update { .. }
+            | Verb::Patch { .. }
+            | Verb::Delete { .. }
+            | Verb::Bind { .. }
+            | Verb::Evict { .. }
+            | Verb::Submit(_) => self.of_write(load, verb),
         }
     }
 
-    fn of_write(&self, load: &Load, write: &Verb, verb: ApiVerb, subresource: &'static str) -> Estimate {
+    fn of_write(&self, load: &Load, write: &Verb) -> Estimate {
+        let (verb, subresource) = write.as_write().expect("it is a write");
+        let subresource = subresource.unwrap_or_default();
         let key = key_of(write).expect("every write has an object");
         let resource = ApiResource::of(key.kind());
         let cost = Costs::of(&resource).write(verb, self.built(key.kind()).size(), self.watchers_of(load, &resource));
@@ -181,16 +171,4 @@ impl ApiServer {
 
 fn plain(verb: ApiVerb, resource: ApiResource, namespace: Name, cost: Cost) -> Estimate {
     Estimate { verb, resource, subresource: "", namespace, is_list: false, cost }
-}
-
-fn subresource(part: Part) -> &'static str {
-    match part {
-        Part::Main => "",
-        Part::Status => "status",
-        Part::Scale => "scale",
-        Part::Finalize => "finalize",
-        Part::Resize => "resize",
-        Part::EphemeralContainers => "ephemeralcontainers",
-        Part::Approval => "approval",
-    }
 }
