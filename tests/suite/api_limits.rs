@@ -9,7 +9,7 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::load::{ApiVerb, RequestTally};
 use clustersim_report::{Report, text};
 use clustersim_simulator::engine::Options;
-use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::record::{Entry, Record};
 use serde_json::{Value, json};
 
 use crate::convergence::generator::Dice;
@@ -141,6 +141,23 @@ fn the_defragmentation_of_a_large_store_costs_the_leaders_their_leases() {
         if is_lost {
             assert_says(&record, "defragment");
         }
+    }
+}
+
+#[test]
+fn the_api_is_away_for_pods_until_a_restarted_server_has_filled_its_caches() {
+    let need = json!({ "host": "kubernetes.default.svc", "exitsAfter": "20s" });
+    for (count, is_harmed) in [(2_000_000, true), (1_000, false)] {
+        let record = simulate(json!({
+            "duration": "5m",
+            "cluster.controlPlane": { "memory": "256Gi", "apiServers": 1 },
+            "cluster.stored": [{ "resource": "reports", "count": count, "size": "500" }],
+            "behaviours.agent.needs": [need],
+            "faults": [{ "at": "2m", "for": "1s", "kill": ["apiserver-1"] }],
+        }));
+        let is_exit = |entry: &&Entry| matches!(entry.fact.what, What::ContainerExited { .. });
+        let has_exited = record.facts.iter().filter(is_exit).any(|it| runs::object_name(it).starts_with("agent-"));
+        assert_eq!(has_exited, is_harmed, "{}", summary(&record));
     }
 }
 

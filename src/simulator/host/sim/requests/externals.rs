@@ -23,6 +23,8 @@ pub(in crate::host) struct Externals {
     pub(in crate::host::sim) machine: MachineId,
     /// Whether one of the hosts is the Service `kubernetes`.
     pub(in crate::host::sim) has_api_server: bool,
+    /// Whether that Service has had an endpoint.
+    pub(in crate::host::sim) has_api_served: bool,
     /// The active faults by their numbers. The last one of a host counts.
     pub troubles: SortedMap<u32, (ExternalTrouble, Cause)>,
 }
@@ -34,6 +36,7 @@ impl Externals {
             hosts: plan.external.iter().map(|(host, latency)| (host.clone(), latency.clone())).collect(),
             machine: MachineId(plan.machines.len().saturating_sub(1) as u32),
             has_api_server: plan.external.keys().any(|host| is_api_server(host, "default")),
+            has_api_served: false,
             troubles: SortedMap::new(),
         }
     }
@@ -74,8 +77,9 @@ impl SimHost {
                 setback,
             });
         }
-        // A cluster that runs from the start had its servers before they have booted here.
-        let is_down = !self.has_api_server() && !cause().is_none();
+        // A cluster that runs from the start had its servers before they have booted here, so their
+        // first boot is no outage unless a fault holds it up.
+        let is_down = !self.has_api_server() && (self.externals.has_api_served || !cause().is_none());
         is_down.then(|| Way::Refused { cause: cause(), setback: Setback::NotListening { pod: Name::default() } })
     }
 

@@ -654,6 +654,7 @@ impl SimHost {
         let sees = process.healthy && process.up && !process.holds.any(Hold::Still) && self.runs(process.machine);
         let is_cut_off = self.leaves_balancer(process.machine);
         self.processes.get_mut(&server).expect("the host knows every process").balanced = sees && !is_cut_off;
+        self.externals.has_api_served |= sees && !is_cut_off;
         if self.externals.has_api_server && !self.has_api_server() {
             self.stop_counting(now, Disturbed::Everything, queue);
         }
