@@ -298,6 +298,13 @@ fn wrong_requests_are_refused_with_their_place() {
 }
 
 #[test]
+fn a_server_without_the_memory_to_start_is_refused() {
+    let source = clustersim_scenario::find(CLUSTER).unwrap();
+    let errors = clustersim_scenario::check(&source, &["cluster.controlPlane.memory=16Mi".to_owned()]).unwrap_err();
+    assert!(errors[0].to_string().contains("memory: an idle API server needs 320 MB"), "{}", errors[0]);
+}
+
+#[test]
 fn a_real_run_refuses_the_clients_that_it_would_lack() {
     let output = sim(".", &["validate", CLUSTER, "--no-output"]);
     assert_eq!(status(&output), 2);

@@ -82,7 +82,7 @@ use clustersim_objects::ServedKinds;
 pub use creator::Creator;
 pub use flow_control::{FLOW_SCHEMA, PRIORITY_LEVEL};
 pub use limit_ranger::is_beyond_limit_range;
-pub use load::{Capacity, Stock};
+pub use load::{Capacity, IDLE_MEMORY, Stock};
 pub use pod_security::Standard;
 pub use premises::{Amendment, Lookup, Premises, service_account_of};
 pub use refusal::{CallFailure, Refusal};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use clustersim_apiserver::{Capacity, FLOW_SCHEMA, PRIORITY_LEVEL, Stock, service_account_of};
+use clustersim_apiserver::{Capacity, FLOW_SCHEMA, IDLE_MEMORY, PRIORITY_LEVEL, Stock, service_account_of};
 use clustersim_base::{Duration, Name};
 use clustersim_clients::pod_client::{ApiUse, Habit, Reach, Rhythm};
 use clustersim_manifest::Concern;
@@ -79,6 +79,10 @@ impl Lowering<'_> {
         };
         if !(is_sized || is_slowed || has_requests || !stored.is_empty()) {
             return;
+        }
+        if written.memory.is_some_and(|memory| memory.0 <= IDLE_MEMORY) {
+            let message = format!("an idle API server needs {}", megabytes(IDLE_MEMORY));
+            self.error("cluster.controlPlane.memory", message, |error| error.expecting("a value such as \"16Gi\""));
         }
         let now_in_effect = [FLOW_SCHEMA, PRIORITY_LEVEL].map(|kind| Concern::StoredKind(kind.qualified_name()));
         self.warnings.retain(|warning| !now_in_effect.contains(&warning.concern));
