@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use clustersim_analysis::metrics::HarmKind;
 use clustersim_base::Duration;
+use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::load::{ApiVerb, RequestTally};
 use clustersim_report::{Report, text};
@@ -189,6 +190,25 @@ fn a_lease_is_lost_in_the_same_outages_with_and_without_sleep() {
             }
         }
     });
+}
+
+#[test]
+fn an_outage_from_the_first_second_costs_the_leader_its_lease() {
+    let record = simulate(json!({ "faults": [{ "at": "0s", "for": "1m", "kill": ["apiserver-1", "apiserver-2"] }] }));
+    assert!(has_harm(&record, HarmKind::LeaderlessSeconds, "default/operator"), "{}", summary(&record));
+}
+
+#[test]
+fn a_frozen_leader_that_was_replaced_leaves_no_gap_when_it_exits() {
+    let freeze = |at: &str, node: &str| json!({ "at": at, "for": "35s", "freeze": { "nodes": [node] } });
+    let record = simulate(json!({
+        "duration": "4m",
+        "workload[deployment/operator].spec.replicas": 4,
+        "faults": [freeze("30s", "worker-1"), freeze("100s", "worker-2")],
+    }));
+    let is_loss = |what: &What| matches!(what, What::Hindered { by: Hindrance::LostLease { .. }, .. });
+    assert!(record.facts.iter().any(|entry| is_loss(&entry.fact.what)));
+    assert!(!has_harm(&record, HarmKind::LeaderlessSeconds, "default/operator"), "{}", summary(&record));
 }
 
 #[test]

@@ -12,11 +12,17 @@ use crate::metrics::HarmKind::{ApiServerKills, LeaderlessSeconds, SlowApiSeconds
 use crate::model::Model;
 use crate::overloads;
 
+fn is_loss(what: &What) -> bool {
+    matches!(what, What::Hindered { by: Hindrance::LostLease { .. }, .. })
+}
+
 /// The workloads of which a pod has held a Lease.
 pub(crate) fn electing_workloads<'r>(model: &Model<'r>) -> SortedSet<&'r Key> {
     let mut leaders = SortedSet::new();
     for entry in model.record.notable_entries() {
-        if let (Subject::Object(pod), What::Leading) = (&entry.fact.subject, &entry.fact.what) {
+        if let Subject::Object(pod) = &entry.fact.subject
+            && (entry.fact.what == What::Leading || is_loss(&entry.fact.what))
+        {
             leaders.insert(pod);
         }
     }
@@ -52,15 +58,18 @@ impl Measures {
     fn lost_leases<'m>(&mut self, model: &'m Model, facts: &PodFacts<'m>) {
         // For each workload without a leader: since when, and the fact.
         let mut open: SortedMap<&Key, (Time, usize)> = SortedMap::new();
+        let mut leaders: SortedMap<&Key, &Key> = SortedMap::new();
         let mut gaps = Vec::new();
         for (position, entry) in model.record.notable_facts() {
             let Subject::Object(pod) = &entry.fact.subject else { continue };
-            if matches!(entry.fact.what, What::Hindered { by: Hindrance::LostLease { .. }, .. }) {
-                open.entry(facts.owner(pod)).or_insert((entry.at, position));
-            } else if entry.fact.what == What::Leading
-                && let Some(gap) = open.remove(facts.owner(pod))
-            {
-                gaps.push((facts.owner(pod), gap, entry.at));
+            if is_loss(&entry.fact.what) {
+                // A leader that was frozen notices its loss after another pod has taken over.
+                if leaders.get(facts.owner(pod)).is_none_or(|leader| *leader == pod) {
+                    open.entry(facts.owner(pod)).or_insert((entry.at, position));
+                }
+            } else if entry.fact.what == What::Leading {
+                leaders.insert(facts.owner(pod), pod);
+                gaps.extend(open.remove(facts.owner(pod)).map(|gap| (facts.owner(pod), gap, entry.at)));
             }
         }
         gaps.extend(open.into_iter().map(|(workload, gap)| (workload, gap, Time::NEVER)));

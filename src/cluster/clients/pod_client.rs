@@ -16,6 +16,8 @@ use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Conn, I
 
 /// The least pause of a loop after a failed request.
 const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(1);
+/// The control plane of a cluster that runs from the start has booted after this long.
+const BOOT: Duration = Duration::from_secs(10);
 
 /// How a container uses the API.
 #[derive(Clone, Debug, PartialEq)]
@@ -65,6 +67,8 @@ pub struct Origin {
     pub identity: Name,
     /// Whether it was running before the run began. Its informers have then listed already.
     pub has_run: bool,
+    /// Whether it stands for the leader of that time.
+    pub has_led: bool,
 }
 
 #[derive(Clone)]
@@ -77,6 +81,10 @@ pub struct PodClient {
     agenda: Agenda,
     stream: Stream,
     has_run: bool,
+    /// For the leader from before the run, until it sees a holder of its Lease: how long after its
+    /// boot it exits, and when that is.
+    patience: Option<Duration>,
+    gives_up_at: Time,
     change: Option<Leadership>,
 }
 
@@ -125,7 +133,9 @@ impl PodClient {
         }
         let lease_timeout = config.lease.unwrap_or_default().request_timeout();
         let (agenda, has_run) = (Agenda::default(), origin.has_run);
-        PodClient { session, elector, lease_timeout, loops, agenda, stream, has_run, change: None }
+        let patience = config.lease.filter(|_| origin.has_led).map(|timings| BOOT + timings.renew_deadline);
+        let (gives_up_at, change) = (Time::NEVER, None);
+        PodClient { session, elector, lease_timeout, loops, agenda, stream, has_run, patience, gives_up_at, change }
     }
 
     /// Whether it has gained or lost its Lease since the last call. After a loss, it must exit.
@@ -232,7 +242,7 @@ impl Actor for PodClient {
         let (news, mut outputs) = (out.cause().without_heartbeat(), Vec::new());
         match input {
             Input::Boot(_) if self.elector.is_none() => self.begin_loops(now, news),
-            Input::Boot(_) => {}
+            Input::Boot(_) => self.gives_up_at = self.patience.map_or(Time::NEVER, |patience| now + patience),
             input => self.session.step(now, input, out, &mut outputs),
         }
         for output in outputs {
@@ -246,6 +256,11 @@ impl Actor for PodClient {
         }
         if let Some(elector) = &mut self.elector {
             self.change = elector.wake(now).or(self.change);
+            if elector.is_leading() || !elector.holder().is_empty() {
+                self.gives_up_at = Time::NEVER;
+            } else if self.gives_up_at <= now {
+                self.change = Some(Leadership::Lost);
+            }
             // A standby that takes over has to list all that it watches.
             self.has_run &= elector.is_leading() || elector.holder().is_empty();
             if let Some(verb) = elector.poll(now) {
@@ -260,6 +275,6 @@ impl Actor for PodClient {
 
     fn deadline(&self) -> Time {
         let of_lease = self.elector.as_ref().map_or(Time::NEVER, LeaderElector::deadline);
-        of_lease.min(self.agenda.next()).min(self.session.deadline())
+        of_lease.min(self.gives_up_at).min(self.agenda.next()).min(self.session.deadline())
     }
 }

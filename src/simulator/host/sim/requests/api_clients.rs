@@ -89,14 +89,15 @@ impl SimHost {
             return;
         }
         let (identity, number) = (answering.pod, clients.count);
+        let lease = config.lease.map(|_| Key::new(Kind::Lease, &identity.namespace, &identity.workload));
         let origin = Origin {
             namespace: identity.namespace.clone(),
             workload: identity.workload.clone(),
             node: self.machines[machine.0 as usize].name.clone(),
             identity: format!("{}_{number}", identity.pod).into(),
             has_run: began.is_none(),
+            has_led: began.is_none() && lease.as_ref().is_some_and(|lease| !clients.candidates.contains_key(lease)),
         };
-        let lease = config.lease.map(|_| Key::new(Kind::Lease, &origin.namespace, &origin.workload));
         let hosted = Hosted {
             client: PodClient::new(&config, &origin, Seed(self.plan.seed).stream(&format!("API client {number}"))),
             config,
