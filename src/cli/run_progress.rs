@@ -9,6 +9,8 @@ use indicatif::{HumanDuration, ProgressBar, ProgressState, ProgressStyle};
 /// A progress bar on a terminal.
 pub struct RunProgress {
     bar: ProgressBar,
+    /// Asking the bar would take a system call for each virtual second.
+    has_bar: bool,
 }
 
 impl RunProgress {
@@ -17,11 +19,11 @@ impl RunProgress {
         let bar = if has_bar { ProgressBar::new(length.as_secs()) } else { ProgressBar::hidden() };
         let template = "{bar:40} {percent:>3}%  {msg}";
         bar.set_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
-        RunProgress { bar }
+        RunProgress { bar, has_bar }
     }
 
     pub fn show(&self, Progress { elapsed, .. }: Progress) {
-        if !self.bar.is_hidden() {
+        if self.has_bar {
             self.bar.set_position(elapsed.as_secs());
             let speed = elapsed.as_secs_f64() / self.bar.elapsed().as_secs_f64().max(1e-6);
             self.bar.set_message(format!("{} · {speed:.0}x real time", clock(elapsed)));

@@ -65,8 +65,7 @@ impl Subject<'_> {
 
     /// Whether the release before the rule's own drops one of its fields.
     fn needs_gate(&self, rule: ReleaseRule) -> bool {
-        let fields = gates::disabled_fields(self.object.kind(), rule.since().previous(), &self.document);
-        fields.iter().any(|field| field.gate.rule == Some(rule))
+        gates::needs_rule(self.object.kind(), rule, &self.document)
     }
 
     fn has_ambiguous_address(&self) -> bool {
@@ -264,11 +263,13 @@ fn rules_for(rules: &[ReleaseRule], object: &Object, cluster: &[&Object]) -> Vec
     rules.iter().copied().filter(applies).collect()
 }
 
-/// The rules read only the pod spec and the label keys of a Deployment. A scenario can have
-/// thousands of copies, and converting each to JSON would slow its set-up.
+/// The rules read only the pod spec and the label keys of a Deployment, and of a pod also its
+/// status. A scenario can have thousands of copies, and converting each to JSON would slow its
+/// set-up.
 fn is_copy(object: &Object, other: &Object) -> bool {
     let labels = object.pod_labels().zip(other.pod_labels());
-    [object.kind(), other.kind()] == [Kind::Deployment; 2]
+    let are_like_pods = object.as_pod().zip(other.as_pod()).is_some_and(|(one, other)| one.status == other.status);
+    (are_like_pods || [object.kind(), other.kind()] == [Kind::Deployment; 2])
         && object.pod_spec() == other.pod_spec()
         && labels.is_some_and(|(own, others)| own.keys().eq(others.keys()))
 }

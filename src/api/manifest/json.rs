@@ -205,7 +205,7 @@ pub struct Lines<'a> {
 }
 
 /// The size of a block in bytes.
-const BLOCK: usize = 1024;
+const BLOCK: usize = 64;
 
 impl<'a> Lines<'a> {
     pub fn new(text: &'a str) -> Lines<'a> {

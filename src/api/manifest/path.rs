@@ -31,7 +31,7 @@ impl Path {
             && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'$'));
         Path(match (plain, self.0.is_empty()) {
             (true, true) => key.to_owned(),
-            (true, false) => format!("{}.{key}", self.0),
+            (true, false) => [&self.0, ".", key].concat(),
             (false, _) => format!("{}[{}]", self.0, serde_json::Value::from(key)),
         })
     }

@@ -54,13 +54,14 @@ fn mount(spec: &mut PodSpec, new_name: &str) {
         }
     }
     if is_needed && present.is_none() {
-        let namespace = json!({"apiVersion": "v1", "fieldPath": "metadata.namespace"});
-        let sources = json!([
+        // One literal, because `json!` copies each variable in it.
+        let volume = json!({"name": name, "projected": {"defaultMode": 420, "sources": [
             {"serviceAccountToken": {"expirationSeconds": 3607, "path": "token"}},
             {"configMap": {"name": "kube-root-ca.crt", "items": [{"key": "ca.crt", "path": "ca.crt"}]}},
-            {"downwardAPI": {"items": [{"path": "namespace", "fieldRef": namespace}]}},
-        ]);
-        let volume = json!({"name": name, "projected": {"defaultMode": 420, "sources": sources}});
+            {"downwardAPI": {"items": [
+                {"path": "namespace", "fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}},
+            ]}},
+        ]}});
         spec.volumes.push(serde_json::from_value(volume).expect("the volume of the token is valid"));
     }
 }

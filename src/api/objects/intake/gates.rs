@@ -219,6 +219,12 @@ pub fn disabled_fields(kind: Kind, release: KubernetesVersion, document: &Value)
     found
 }
 
+/// Whether a document has a field of a gate that this rule turns on.
+pub fn needs_rule(kind: Kind, rule: ReleaseRule, document: &Value) -> bool {
+    let mut gates = GATES.iter().filter(|gate| gate.rule == Some(rule));
+    gates.any(|gate| gate.root(kind).is_some_and(|root| !gate.fields(&root, document).is_empty()))
+}
+
 /// Drops those fields, unless the old document uses their gate.
 pub(super) fn drop_disabled(kind: Kind, release: KubernetesVersion, document: &mut Value, old: Option<&Value>) {
     for DisabledField { gate, .. } in disabled_fields(kind, release, document) {

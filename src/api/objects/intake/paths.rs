@@ -2,30 +2,62 @@
 //! element, and `|` separates alternatives for one step. Unlike an index expression, these
 //! functions accept any document.
 
+use std::fmt::Write;
+
 use serde_json::{Map, Value};
 
 /// Calls `visit` for each value at the path that is not null. `at` is the path of `value` for
 /// messages; `visit` gets it with the numbers of the elements.
 pub fn each(value: &Value, at: &str, path: &str, visit: &mut dyn FnMut(&str, &Value)) {
+    let mut own = String::with_capacity(at.len() + path.len() + 8);
+    own.push_str(at);
+    each_below(value, &mut own, path, visit);
+}
+
+/// `at` is the same again afterwards.
+fn each_below(value: &Value, at: &mut String, path: &str, visit: &mut dyn FnMut(&str, &Value)) {
     if path.is_empty() {
-        return if value.is_null() {
-        } else {
-            visit(at, value)
-        };
-    }
-    let (step, rest) = path.split_once('.').unwrap_or((path, ""));
-    for step in step.split('|') {
-        let name = step.trim_end_matches("[]");
-        match value.get(name) {
-            Some(child) if name == step => each(child, &join(at, name), rest, visit),
-            Some(Value::Array(items)) => {
-                for (number, item) in items.iter().enumerate() {
-                    each(item, &format!("{}[{number}]", join(at, name)), rest, visit);
-                }
-            }
-            _ => {}
+        if !value.is_null() {
+            visit(at, value);
         }
+        return;
     }
+    let (mut steps, rest) = cut(path, b'.');
+    let length = at.len();
+    while !steps.is_empty() {
+        let step;
+        (step, steps) = cut(steps, b'|');
+        let name = step.strip_suffix("[]").unwrap_or(step);
+        let Some(child) = value.get(name) else { continue };
+        if length > 0 {
+            at.push('.');
+        }
+        at.push_str(name);
+        if name.len() == step.len() {
+            each_below(child, at, rest, visit);
+        } else if let Value::Array(items) = child {
+            let of_list = at.len();
+            for (number, item) in items.iter().enumerate() {
+                _ = write!(at, "[{number}]");
+                each_below(item, at, rest, visit);
+                at.truncate(of_list);
+            }
+        }
+        at.truncate(length);
+    }
+}
+
+/// The text before the first separator, and the rest. For so few bytes, `split_once` is slower.
+fn cut(text: &str, separator: u8) -> (&str, &str) {
+    let bytes = text.as_bytes();
+    let mut end = 0;
+    while end < bytes.len() {
+        if bytes[end] == separator {
+            return (&text[..end], &text[end + 1..]);
+        }
+        end += 1;
+    }
+    (text, "")
 }
 
 /// Calls `change` for each object at the path.
@@ -35,9 +67,11 @@ pub fn each_mut(value: &mut Value, path: &str, change: &mut dyn FnMut(&mut Value
             change(value)
         };
     }
-    let (step, rest) = path.split_once('.').unwrap_or((path, ""));
-    for step in step.split('|') {
-        match value.get_mut(step.trim_end_matches("[]")) {
+    let (mut steps, rest) = cut(path, b'.');
+    while !steps.is_empty() {
+        let step;
+        (step, steps) = cut(steps, b'|');
+        match value.get_mut(step.strip_suffix("[]").unwrap_or(step)) {
             Some(Value::Array(items)) => items.iter_mut().for_each(|item| each_mut(item, rest, change)),
             Some(child) => each_mut(child, rest, change),
             None => {}
@@ -50,14 +84,17 @@ pub fn set_defaults(document: &mut Value, defaults: &[(&str, &str)]) {
     for (path, json) in defaults {
         let (objects, fields) = path.rsplit_once('.').unwrap_or(("", path));
         each_mut(document, objects, &mut |object| {
-            let default = || serde_json::from_str(json).expect("a default is valid JSON");
-            fields.split('|').for_each(|field| fill(object, field, default()));
+            for field in fields.split('|') {
+                if object.get(field).is_none_or(Value::is_null) {
+                    fill(object, field, json.parse().expect("a default is valid JSON"));
+                }
+            }
         });
     }
 }
 
 pub fn join(at: &str, name: &str) -> String {
-    if at.is_empty() || name.is_empty() { [at, name].concat() } else { format!("{at}.{name}") }
+    if at.is_empty() || name.is_empty() { [at, name].concat() } else { [at, ".", name].concat() }
 }
 
 /// The field of an object as an object, which is created if the field is something else.
