@@ -596,7 +596,7 @@ impl PodWorker {
         if self.removed || self.reporting || self.report_at != Time::NEVER {
             return;
         }
-        let changed = self.changed_status(env.now);
+        let changed = self.status_to_report(env.now);
         if let (Some(status), Some(&(at, own))) = (&changed, self.correction.as_deref())
             && env.now < at
             && own == hash_of(status)

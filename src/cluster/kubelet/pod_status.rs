@@ -1,13 +1,17 @@
 //! The status of a pod as its kubelet reports it: phase, conditions and container statuses (k/k
 //! `pkg/kubelet/kubelet_pods.go`).
 
-use clustersim_base::Order;
-use clustersim_base::{Name, Time};
+use std::hash::{Hash, Hasher};
+use std::num::NonZeroU64;
+
+use clustersim_base::digest::StableHasher;
+use clustersim_base::{Name, Order, Time};
 use clustersim_objects::pod::RestartPolicy;
 use clustersim_objects::{Condition, ConditionStatus, Conditions, ContainerState, ContainerStatus, Phase, PodStatus};
 use clustersim_protocol::wire::container::Exit;
 use smallvec::SmallVec;
 
+use super::gates::Gates;
 use super::pod_worker::{ContainerRecord, LOST_EXIT_CODE, Observed, PodWorker, Sandbox, Stage, Waiting};
 use super::unstartable::START_ERROR_CODE;
 
@@ -148,6 +152,32 @@ impl PodWorker {
     /// The status to report, if it differs from the one in the API.
     pub(super) fn changed_status(&self, now: Time) -> Option<PodStatus> {
         Some(self.status(now)).filter(|status| *status != self.pod().status)
+    }
+
+    /// The same, but builds no status unless one of its inputs has changed.
+    pub(super) fn status_to_report(&mut self, now: Time) -> Option<PodStatus> {
+        let inputs = self.hash_of_status_inputs();
+        if inputs.is_some() && inputs == self.unchanged_with {
+            debug_assert!(self.changed_status(now).is_none(), "the hash lacks an input of the status");
+            return None;
+        }
+        let changed = self.changed_status(now);
+        self.unchanged_with = inputs.filter(|_| changed.is_none());
+        changed
+    }
+
+    /// A hash of all that [`PodWorker::status`] reads. `None` for the rare pods that have more.
+    fn hash_of_status_inputs(&self) -> Option<NonZeroU64> {
+        if self.extras.is_some() || self.failure.is_some() || self.gates != Gates::Absent {
+            return None;
+        }
+        let mut hasher = StableHasher::default();
+        (self.stored.revision, self.admitted, self.stage, self.was_initializing, self.sandbox).hash(&mut hasher);
+        for record in &self.containers {
+            let ContainerRecord { attempt, observed, started_at, exit, last, waiting, started, ready, .. } = record;
+            (attempt, observed, started_at, exit, last, waiting, started, ready, &record.messages).hash(&mut hasher);
+        }
+        NonZeroU64::new(hasher.finish())
     }
 
     /// The status to report. Once it is stored, equal inputs must give the same status again.

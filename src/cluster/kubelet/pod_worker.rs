@@ -1,5 +1,6 @@
 //! The state of a pod worker: what the kubelet knows about one pod and each of its containers.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use clustersim_base::{Cause, Name, Revision, Time};
@@ -71,6 +72,8 @@ pub(super) struct PodWorker {
     pub reporting: bool,
     /// Revision of the Pod when the last status patch was sent.
     pub reported_revision: Revision,
+    /// The hash of the inputs with which the status last turned out to be the one in the API.
+    pub unchanged_with: Option<NonZeroU64>,
     /// When a failed status patch or delete request is repeated.
     pub report_at: Time,
     /// Others have changed the Pod's status in the API. It is corrected at this time, or earlier if
@@ -82,7 +85,7 @@ pub(super) struct PodWorker {
 }
 
 /// The stage of a pod worker.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Stage {
     Sync,
     Terminating,
@@ -90,7 +93,7 @@ pub(super) enum Stage {
 }
 
 /// The sandbox of a pod: its network namespace and address.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Sandbox {
     None,
     Running(PodIp),
@@ -166,7 +169,7 @@ pub(super) enum State {
 }
 
 /// The container's state at the last relist.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Observed {
     Waiting,
     Running,
@@ -180,7 +183,7 @@ pub(super) enum Observed {
 }
 
 /// Why a container is waiting, as reported in its status.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Waiting {
     Creating,
     ErrImagePull,
@@ -386,6 +389,7 @@ impl PodWorker {
             report_at: Time::NEVER,
             correction: None,
             wake_at: Time::NEVER,
+            unchanged_with: None,
             extras: None,
             stored,
         }
