@@ -439,14 +439,14 @@ impl Host for SimHost {
         self.stop_counting_for(now, fault, queue);
         self.resume_balancers(now, queue);
         effect(fault).begin(self, Change { now, fault: number, cause, queue });
-        self.answerers.clear();
+        self.forget_answers();
     }
 
     fn heal(&mut self, now: Time, number: u32, fault: &Fault, cause: Cause, queue: &mut Queue) {
         self.stop_counting_for(now, fault, queue);
         self.resume_balancers(now, queue);
         effect(fault).end(self, Change { now, fault: number, cause, queue });
-        self.answerers.clear();
+        self.forget_answers();
     }
 
     fn change_machine(

@@ -63,6 +63,14 @@ impl SimHost {
         Some(answerer)
     }
 
+    /// A fault may have changed how any pod answers.
+    pub(in crate::host::sim) fn forget_answers(&mut self) {
+        self.answerers.clear();
+        if let Some(memory) = &mut self.memory {
+            memory.reached.clear();
+        }
+    }
+
     /// A request of a client is on its `way` to a pod.
     pub(in crate::host::sim) fn send_request(
         &mut self,

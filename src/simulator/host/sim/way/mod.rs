@@ -84,6 +84,9 @@ pub(super) struct Memory {
     dialled: Map<(Key, Option<u16>, Protocol), Arc<Dialled>>,
     verdicts: Map<(Sender, PodIp, u32), Verdict>,
     searches: Map<(Sender, Name), Option<Arc<dns::Search>>>,
+    /// The pods that a sender without a pod has reached, each with that sender, the id of what it
+    /// dialled, and the version of the pod's runtime. Changes of other pods leave these true.
+    pub(super) reached: Map<PodIp, (Sender, u32, u64)>,
     /// The number of entries that `dialled` has had.
     ids: u32,
     /// Until when clients and the caches of nodes know a name.
@@ -188,7 +191,20 @@ impl Network {
 impl Memory {
     pub(super) fn new(stream: Stream) -> Box<Memory> {
         let (tables, dialled, verdicts, searches, answers, failures, meters, tracked) = Default::default();
-        Box::new(Memory { stream, tables, dialled, verdicts, searches, ids: 0, answers, failures, meters, tracked })
+        let reached = Map::default();
+        Box::new(Memory {
+            stream,
+            tables,
+            dialled,
+            verdicts,
+            searches,
+            reached,
+            ids: 0,
+            answers,
+            failures,
+            meters,
+            tracked,
+        })
     }
 }
 
@@ -244,6 +260,7 @@ impl SimHost {
             Some(new) if self.plan.served.is_some() && key.kind() != Kind::Pod => self.follow_source(now, key, new),
             Some(_) => {}
         }
+        let old_address = self.way.objects.pod(key).and_then(|pod| pod.status.pod_ip);
         let impact = self.way.objects.set(key, new, cause, &self.plan.networking);
         if matches!(key.kind(), Kind::Node | Kind::EndpointSlice) {
             self.follow_targets(now, key, new.map(|it| &**it), cause);
@@ -251,6 +268,11 @@ impl SimHost {
         if let Some(memory) = self.memory.as_mut().filter(|_| impact != Impact::None) {
             memory.verdicts.clear();
             memory.searches.clear();
+            if key.kind() != Kind::Pod {
+                memory.reached.clear();
+            } else if let Some(address) = old_address {
+                memory.reached.remove(&address);
+            }
             if key.kind() == Kind::Service {
                 memory.dialled.clear();
             }

@@ -164,10 +164,25 @@ impl<'a> Walk<'a> {
         let key = (from, pod, to.id);
         let version = self.host.runtimes.get(&machine).map_or(0, |runtime| runtime.listeners_version);
         if self.memory.verdicts.get(&key).is_none_or(|(known, _)| *known != version) {
-            let verdict = self.judge(from, to, (pod, machine));
+            let verdict = self.judge_unless_reached(from, to, (pod, machine));
             self.memory.verdicts.insert(key, (version, verdict.map(Box::new)));
         }
         self.memory.verdicts[&key].1.as_deref().map_or(Ok(Arrival { pod, machine, cause }), |stop| Err(stop.clone()))
+    }
+
+    fn judge_unless_reached(&mut self, from: Sender, to: &Dialled, (ip, machine): (PodIp, MachineId)) -> Option<Stop> {
+        let runtime = self.host.runtimes.get(&machine)?;
+        let connection = (from, to.id, runtime.version() + runtime.listeners_version);
+        if self.memory.reached.get(&ip) == Some(&connection) {
+            debug_assert!(self.judge(from, to, (ip, machine)).is_none(), "a change has not cleared `reached`");
+            return None;
+        }
+        let verdict = self.judge(from, to, (ip, machine));
+        let has_address = || self.pod_at(machine, ip).is_some_and(|pod| pod.status.pod_ip == Some(ip));
+        if verdict.is_none() && from.pod.is_none() && has_address() {
+            self.memory.reached.insert(ip, connection);
+        }
+        verdict
     }
 
     fn judge(&self, from: Sender, to: &Dialled, (ip, machine): (PodIp, MachineId)) -> Option<Stop> {
