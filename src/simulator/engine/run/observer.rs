@@ -445,6 +445,11 @@ impl Observer {
         let replaced = replaced.flatten();
         let (old, new) = (replaced.as_ref().map(|stored| &*stored.object), object.as_deref());
         let [was, is] = [old, new].map(|version| version.and_then(Object::as_pod));
+        if let Some(pod) = is
+            && self.ignored.is_some()
+        {
+            self.replaced_settings.note_pod(commit.revision, was, pod);
+        }
         let [old_owner, new_owner] = [was, is].map(|pod| pod.and_then(|pod| pod.meta.controller()).map(|it| &it.uid));
         self.bare_pods += usize::from(is.is_some() && new_owner.is_none());
         self.bare_pods -= usize::from(was.is_some() && old_owner.is_none());
