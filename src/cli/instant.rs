@@ -93,7 +93,8 @@ impl When {
         let loaded = input::load(&self.scenario, &sets)?;
         loaded.needs_cluster("look at").map_err(|error| vec![error])?;
         let plan = loaded.plan;
-        let now = plan.start + self.span(plan.duration)?;
+        // A served run may have gone on beyond its duration.
+        let now = plan.start + self.span(plan.duration.max(plan.length()))?;
         let mut run = sim::Run::new(plan, Options::default());
         run.let_sleep(Course::AsPlanned);
         run.run_until(now);

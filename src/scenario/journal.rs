@@ -99,6 +99,11 @@ pub fn checksum(before: u32, line: &str) -> u32 {
 }
 
 impl Entry {
+    /// Whether the entry is part of a request that changes no object.
+    pub fn is_read(&self) -> bool {
+        matches!(self, Entry::Reader(_)) || matches!(self, Entry::Request(verb) if verb.as_write().is_none())
+    }
+
     /// The line, without a line break. `None` for the verbs that only simulated components use.
     pub fn line(&self, at: Duration) -> Option<String> {
         let fields = match self {

@@ -19,7 +19,7 @@ use clustersim_scenario::secrets::{Masks, plain_credentials};
 
 use crate::clock::{WallTime, wall_now};
 
-/// A server that is killed loses the lines of about this time.
+/// A server that is killed loses the reads of about this time. All other lines are written at once.
 const FLUSH_PERIOD: WallDuration = WallDuration::from_millis(100);
 
 pub(crate) struct Journal {
@@ -70,6 +70,9 @@ impl Journal {
             Some(masked) => writeln!(shared, "{masked}").and_then(|()| writeln!(originals, "{line}")),
             None => writeln!(shared, "{line}"),
         });
+        if !entry.is_read() {
+            self.attempt(&|[shared, _]| shared.flush());
+        }
         true
     }
 

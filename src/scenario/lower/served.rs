@@ -17,6 +17,10 @@ use super::{Lowering, MAX_DURATION};
 use crate::file;
 use crate::journal::{self, Entry};
 
+/// A journal without an end is replayed for this time after its last line. The server may have
+/// acknowledged the write in that line.
+const TO_COMPLETE_REQUESTS: Duration = Duration::from_secs(1);
+
 impl Lowering<'_> {
     /// Opens the cluster of a finished plan to outside clients.
     pub(super) fn open_to_clients(&mut self, written: &file::Served, plan: &mut Plan) {
@@ -181,12 +185,13 @@ impl Lowering<'_> {
             inputs.push((self.start + at, input));
         }
         if !has_end {
-            let mut message = "the journal has no end, because its server was killed or still runs".to_owned();
+            let mut message =
+                "the journal has no end: its server was killed, still runs, or could not write to the disk".to_owned();
             if self.docker_hosts.is_some() && lines.iter().any(|line| line.starts_with(journal::MASKED)) {
                 message += "; it lacks the files, variables and input of its clients, so this run may differ";
             }
             self.warn(Concern::Other, "served", message);
-            last = last.max(self.duration);
+            last = (last + TO_COMPLETE_REQUESTS).min(MAX_DURATION).max(self.duration);
         }
         Served { inputs: inputs.into(), end: Some(self.start + last), edition, ..Served::default() }
     }
