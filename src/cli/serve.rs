@@ -16,6 +16,15 @@ use super::files::{FileOptions, warn_of_credentials};
 use super::plain::PlainOptions;
 use super::{Outcome, lacking, print_errors, print_out};
 
+/// A client waits for the simulated latencies, so a server without a scenario has those of a
+/// cluster on one machine.
+const ONE_MACHINE: [&str; 4] = [
+    "cluster.network.sameRack=20us",
+    "cluster.network.sameZone=20us",
+    "cluster.network.betweenZones=20us",
+    "cluster.disk=nvme",
+];
+
 /// Serve a simulated cluster or Docker host to kubectl, Helm, docker and your own programs.
 ///
 /// Prints a line that sets KUBECONFIG or DOCKER_HOST, and serves on this machine only until Ctrl-C
@@ -138,7 +147,9 @@ impl Serve {
         // Standard output belongs to the line with the variables, or to the command.
         if !self.quiet || !record.held() {
             eprint!("{}", clustersim_report::text::summary(&report, false));
-            eprint!("{}", self.output.places(&report, &folder));
+            if written.is_ok() {
+                eprint!("{}", self.output.places(&report, &folder));
+            }
         }
         warn_of_credentials("the journal", credentials);
         for failure in &earlier_failures {
@@ -178,9 +189,8 @@ impl Serve {
             return Err(wrong(option, "is for clusters, and this is a Docker host"));
         }
         let is_empty = named.is_none() && self.plain.given().all(|option| option != "--cluster");
-        let of_cluster = Vec::from_iter(
-            is_empty.then(|| "cluster.images.usualFigures=true".to_owned()).into_iter().chain(sets.iter().cloned()),
-        );
+        let mut of_cluster = if is_empty { sets_of_empty_cluster(sets) } else { Vec::new() };
+        of_cluster.extend_from_slice(sets);
         let loaded = match (project, named) {
             (Some(project), _) => return project.load(sets, &shell_variable),
             (None, None) if self.docker && self.plain.given().next().is_none() => {
@@ -230,4 +240,15 @@ impl Serve {
 fn export(variables: &[(String, OsString)]) -> String {
     let assignment = |(name, value): &(String, OsString)| format!(" {name}={}", quoted(&value.to_string_lossy()));
     format!("export{}", String::from_iter(variables.iter().map(assignment)))
+}
+
+/// The settings of a server without a scenario. `sets` are the user's, which follow them.
+fn sets_of_empty_cluster(sets: &[String]) -> Vec<String> {
+    let mut all = vec!["cluster.images.usualFigures=true".to_owned()];
+    let states_latency =
+        |set: &String| ["cluster.network", "cluster.disk", "profile"].iter().any(|it| set.starts_with(it));
+    if !sets.iter().any(states_latency) {
+        all.extend(ONE_MACHINE.map(str::to_owned));
+    }
+    all
 }

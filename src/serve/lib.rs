@@ -5,7 +5,8 @@
 //! `api` turns the request into a verb of the simulated API server, with the help of [`selectors`].
 //! A `Link` queues the verb, and `session` feeds it to the simulation between two instants, when
 //! `clock` lets virtual time advance. The simulated API server does all decoding, defaulting and
-//! validation. `api` turns its answer into a document, or [`table`] into rows.
+//! validation. `api` turns its answer into a document, or [`table`] into rows. It keeps the JSON of
+//! each version of an object, and the lists that clients read in pages.
 //!
 //! [`discovery`], [`openapi`], [`metrics`] and [`logs`] answer from the catalog or the state of the
 //! run, without a verb. `control` has the routes of `sim ctl`, and `page` those of the live page.

@@ -19,8 +19,6 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::session::{Pending, Session, Simulation};
 
-/// The most watches at once.
-const WATCHES_MAX: usize = 2_000;
 /// The most changes that wait for the reader of a watch. The initial objects don't count.
 const BACKLOG_MAX: usize = 10_000;
 /// The timeout of a watch that has none. The API server's own would end it within moments on a fast
@@ -110,11 +108,6 @@ impl Link {
         let timeout = if timeout == Duration::ZERO { LASTING } else { timeout.min(LASTING) };
         let inbox = Rc::new(RefCell::new(Inbox::default()));
         self.change(|session| {
-            if session.watch_count() >= WATCHES_MAX {
-                session.forget_reader();
-                let error = ApiError::new(Reason::TooManyRequests, format!("{WATCHES_MAX} watches are open already"));
-                return Err(ApiError { retry_after: Some(Duration::from_secs(1)), ..error });
-            }
             inbox.borrow_mut().begun_at = session.run.engine.actors.revision();
             session.queue(Pending::Watch(Verb::Watch { kind, scope, from, timeout }, inbox.clone()))
         })?;

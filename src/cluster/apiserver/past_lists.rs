@@ -36,7 +36,13 @@ impl ApiServer {
             Some(namespace) if kind.namespaced() => format!("{}{namespace}/", kind.prefix()),
             _ => kind.prefix(),
         };
-        let range = Range { revision, ..Range::of(KeyRange::Prefix(prefix.into())) };
+        let keys = match &scope.name {
+            Some(name) if scope.namespace.is_some() || !kind.namespaced() => {
+                KeyRange::One(format!("{prefix}{name}").into())
+            }
+            _ => KeyRange::Prefix(prefix.into()),
+        };
+        let range = Range { revision, ..Range::of(keys) };
         let (number, cached) = (self.number(), self.cache(kind).revision());
         self.past_lists.insert(number, PastList { client, scope, revision, cached });
         let deadline = now + self.config.request_timeout;

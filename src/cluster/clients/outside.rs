@@ -95,6 +95,11 @@ impl Outside {
         !self.answers.is_empty()
     }
 
+    /// Whether the newest answer is no event of a watch.
+    pub fn has_answered_request(&self) -> bool {
+        self.answers.last().is_some_and(|answer| !matches!(answer.body, Body::Watch(_)))
+    }
+
     /// The ids of the watches that have not ended.
     pub fn watches(&self) -> Vec<u64> {
         self.open.iter().filter(|(_, open)| open.is_watch).map(|(id, _)| *id).collect()

@@ -85,6 +85,14 @@ impl Form {
         Some(((quality, !media_type.contains('*')), self))
     }
 
+    pub fn is_compact_json(self) -> bool {
+        !self.is_yaml && !self.is_pretty
+    }
+
+    pub fn content_type(self) -> &'static str {
+        if self.is_yaml { "application/yaml" } else { "application/json" }
+    }
+
     pub fn encode(self, document: &Value) -> String {
         if self.is_yaml {
             kubectl_yaml::document(document)
@@ -96,8 +104,7 @@ impl Form {
     }
 
     pub fn respond(self, code: u16, document: &Value) -> Response {
-        let content_type = if self.is_yaml { "application/yaml" } else { "application/json" };
-        respond(code, content_type, Content::Whole(self.encode(document).into()))
+        respond(code, self.content_type(), Content::Whole(self.encode(document).into()))
     }
 }
 

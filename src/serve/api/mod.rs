@@ -7,9 +7,13 @@ mod accept;
 mod access;
 mod accounts;
 pub(crate) mod decode;
+mod encoded;
 mod gaps;
 mod health;
+mod list_body;
+mod open_streams;
 mod options;
+mod pages;
 mod path;
 mod present;
 mod read;
@@ -18,7 +22,7 @@ mod stream;
 mod troubled;
 mod write;
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -34,6 +38,7 @@ use crate::doors::{forward, proxy};
 use crate::http::{self, Content, Credentials, Failure, Listener, Request, Response, respond};
 use crate::{Link, discovery, metrics, openapi, page};
 use accept::{Form, Shape};
+use open_streams::OpenStreams;
 use path::Target;
 
 impl Listener {
@@ -47,9 +52,9 @@ impl Listener {
             built_in: Catalog::built_in(release),
             defined: RefCell::new(Defined { catalog: Rc::new(Catalog::built_in(release)), ..Defined::default() }),
             open_api: openapi::Documents::default(),
-            streams: Rc::default(),
-            max_streams: self.limits.watches,
+            streams: OpenStreams::new(self.limits.watches),
             encoded: Rc::default(),
+            open_lists: pages::OpenLists::default(),
             page: page::Routes::default(),
         });
         self.serve(Box::new(move |request| Box::pin(api.clone().answer(request)))).await;
@@ -64,10 +69,9 @@ struct Api {
     built_in: Catalog,
     defined: RefCell<Defined>,
     open_api: openapi::Documents,
-    /// The number of open watches and logs.
-    streams: Rc<Cell<usize>>,
-    max_streams: usize,
-    encoded: Rc<stream::Encoded>,
+    streams: Rc<OpenStreams>,
+    encoded: Rc<encoded::Encoded>,
+    open_lists: pages::OpenLists,
     page: page::Routes,
 }
 

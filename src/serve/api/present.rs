@@ -1,6 +1,6 @@
 //! Turns stored objects into the documents that a client has asked for.
 
-use std::fmt::Write;
+use std::rc::Rc;
 
 use clustersim_apiserver::catalog::Resource;
 use clustersim_apiserver::rest;
@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::Call;
 use super::accept::{Form, Shape};
+use super::encoded::{Encoded, ObjectText};
 use crate::http::{Content, Failure, Response, respond, texts};
 use crate::table::Table;
 use crate::{Link, Versions, webhooks};
@@ -23,8 +24,9 @@ pub struct Presenter {
     pub form: Form,
     /// The mapping when the request began, because a rewind fails all requests that are open.
     pub versions: Versions,
+    pub table: Option<Table>,
     is_scale: bool,
-    table: Option<Table>,
+    encoded: Rc<Encoded>,
 }
 
 impl Call<'_> {
@@ -45,7 +47,8 @@ impl Call<'_> {
             Shape::Object | Shape::Metadata | Shape::MetadataList => None,
         };
         let link = self.api.link.clone();
-        Ok(Presenter { versions: link.versions(), link, resource: self.resource.clone(), form, is_scale, table })
+        let (resource, encoded) = (self.resource.clone(), self.api.encoded.clone());
+        Ok(Presenter { versions: link.versions(), link, resource, form, table, is_scale, encoded })
     }
 }
 
@@ -88,49 +91,42 @@ impl Presenter {
     pub async fn object(&self, code: u16, stored: &Stored) -> Result<Response, Failure> {
         let mut stored = [stored.clone()];
         self.convert(&mut stored).await?;
-        Ok(self.form.respond(code, &self.shaped(self.view(&stored[0]), true)))
+        let [stored] = &stored;
+        if !self.form.is_compact_json() || self.is_scale || self.table.is_some() {
+            return Ok(self.form.respond(code, &self.shaped(self.view(stored), true)));
+        }
+        let mut json = String::new();
+        self.write(stored, &mut json);
+        json.push('\n');
+        Ok(respond(code, "application/json", Content::Whole(json.into())))
     }
 
-    pub fn list(&self, items: &[Stored], mut metadata: Value) -> Response {
-        if let Some(table) = &self.table {
-            let views = items.iter().map(|stored| self.view(stored)).collect();
-            return self.form.respond(200, &table.print(views, metadata, true, self.link.now()));
-        }
-        let resource = &self.resource;
-        let mut list = if self.form.shape == Shape::Object {
-            if resource.custom.is_some() && metadata["continue"].is_null() {
-                metadata["continue"] = "".into();
-            }
-            let mut list = texts(&[("apiVersion", &resource.api_version), ("kind", &resource.list_kind)]);
-            list["metadata"] = metadata;
-            list
+    /// Appends an object or its metadata as compact JSON.
+    pub fn write(&self, stored: &Stored, out: &mut String) {
+        let text = self.text(stored);
+        if self.form.shape == Shape::Object {
+            // A line break or the end of an event follows.
+            out.reserve(text.whole().len() + 2);
+            out.push_str(text.whole());
         } else {
-            self.meta_document("PartialObjectMetadataList", metadata)
-        };
-        if items.is_empty() && self.form.shape == Shape::MetadataList {
-            list["items"] = Value::Null;
-            return self.form.respond(200, &list);
+            out.extend([r#"{"apiVersion":"meta.k8s.io/"#, self.form.version, r#"","kind":"PartialObjectMetadata","#]);
+            out.extend([r#""metadata":"#, text.metadata(), "}"]);
         }
-        if self.form.is_yaml || self.form.is_pretty {
-            list["items"] = items.iter().map(|stored| self.item(stored)).collect();
-            return self.form.respond(200, &list);
-        }
-        // The text of a long list needs a tenth of the memory of its tree.
-        let mut text = list.to_string();
-        text.pop();
-        text.push_str(",\"items\":[");
-        for (index, stored) in items.iter().enumerate() {
-            _ = write!(text, "{}{}", if index == 0 { "" } else { "," }, self.item(stored));
-        }
-        text.push_str("]}\n");
-        respond(200, "application/json", Content::Whole(text.into()))
     }
 
-    /// Only the items of custom resources repeat their kind.
-    fn item(&self, stored: &Stored) -> Value {
+    /// Appends [`Presenter::item`] as compact JSON.
+    pub fn write_item(&self, stored: &Stored, out: &mut String) {
+        if self.has_untyped_items() {
+            out.extend(self.text(stored).untyped());
+        } else {
+            self.write(stored, out);
+        }
+    }
+
+    /// An item of a list that is no table.
+    pub fn item(&self, stored: &Stored) -> Value {
         let mut item = self.shaped(self.view(stored), false);
-        if self.form.shape == Shape::Object
-            && self.resource.custom.is_none()
+        if self.has_untyped_items()
             && let Some(fields) = item.as_object_mut()
         {
             fields.remove("apiVersion");
@@ -139,7 +135,17 @@ impl Presenter {
         item
     }
 
-    fn meta_document(&self, kind: &str, metadata: Value) -> Value {
+    /// Only the items of custom resources repeat their kind.
+    fn has_untyped_items(&self) -> bool {
+        self.form.shape == Shape::Object && self.resource.custom.is_none()
+    }
+
+    fn text(&self, stored: &Stored) -> Rc<ObjectText> {
+        let version = self.versions.outward(stored.revision);
+        self.encoded.text(&self.resource, &stored.object, version, &|| self.view(stored))
+    }
+
+    pub fn meta_document(&self, kind: &str, metadata: Value) -> Value {
         let mut document = texts(&[("apiVersion", &format!("meta.k8s.io/{}", self.form.version)), ("kind", kind)]);
         document["metadata"] = metadata;
         document

@@ -1,9 +1,11 @@
 //! Gets and lists, with the meanings of `resourceVersion` and with pages.
 
+use std::rc::Rc;
+
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use clustersim_apiserver::rest;
-use clustersim_base::{Order, ReleaseRule, Revision};
+use clustersim_base::{Name, Order, ReleaseRule, Revision};
 use clustersim_objects::Kind;
 use clustersim_objects::Stored;
 use clustersim_objects::validation::{Flaw, Violation};
@@ -16,6 +18,7 @@ use serde_json::Value;
 use super::Call;
 use super::accept::Shape;
 use super::options::{self, ListOptions};
+use super::pages::ListId;
 use super::present::Presenter;
 use crate::http::warn;
 use crate::http::{Failure, Response};
@@ -93,8 +96,9 @@ impl Call<'_> {
         self.admit_read(ClientVerb::List)?;
         let presenter = self.presenter(true)?;
         let page = self.page(&presenter).await?;
-        let mut response = presenter.list(&page.items, page.metadata);
-        if page.items.is_empty()
+        let is_empty = page.items.is_empty();
+        let mut response = presenter.list(page.items, page.metadata);
+        if is_empty
             && self.resource.kind == Kind::Pod
             && self.target.namespace == Some("kube-system")
             && self.form.shape == Shape::Table
@@ -114,7 +118,8 @@ impl Call<'_> {
         let query = &self.request.query;
         let (options, scope) = (ListOptions::of(query, false)?, self.scope()?);
         let (mut start, mut limit) = (String::new(), options.limit);
-        let (revision, mut items) = if !options.token.is_empty() {
+        let shared = |(revision, items)| (revision, Rc::new(items));
+        let (revision, all) = if !options.token.is_empty() {
             let version;
             (version, start) = read_token(options.token)?;
             if options.version.is_some_and(|version| version != 0) {
@@ -125,31 +130,55 @@ impl Call<'_> {
                 ..failure
             };
             match version {
-                Some(version) => self.list_at(scope, version, EXPIRED_TOKEN).await.map_err(expired)?,
-                None => self.list_not_older(scope, None).await?,
+                Some(version) => self.continued_list(scope.clone(), version).await.map_err(expired)?,
+                None => shared(self.list_not_older(scope.clone(), None).await?),
             }
         } else if let Some(version) = options.version.filter(|_| options.is_exact) {
-            self.list_at(scope, version, "The resourceVersion for the provided list is too old.").await?
+            shared(self.list_at(scope.clone(), version, "The resourceVersion for the provided list is too old.").await?)
         } else {
             // A real server answers version 0 from its cache, without pages.
             limit = limit.filter(|_| options.version != Some(0));
-            self.list_not_older(scope, options.version).await?
+            shared(self.list_not_older(scope.clone(), options.version).await?)
         };
 
         // A token has the end of a key: the name, after the namespace if the path has none.
         let skipped = self.resource.kind.prefix().len() + self.target.namespace.map_or(0, |name| name.len() + 1);
-        items.drain(..items.partition_point(|stored| stored.key.path()[skipped..] < *start));
+        let first = all.partition_point(|stored| stored.key.path()[skipped..] < *start);
+        let id = ListId { kind: self.resource.kind, scope, resource_version: presenter.versions.outward(revision) };
         let mut metadata = presenter.metadata(revision);
-        if let Some(limit) = limit.filter(|limit| *limit < items.len()) {
+        let mut items = if let Some(limit) = limit.filter(|limit| *limit < all.len() - first) {
+            let items = all[first..first + limit].to_vec();
             let start = format!("{}\0", &items[limit - 1].key.path()[skipped..]);
-            metadata["continue"] = token(presenter.versions.outward(revision).into(), &start).into();
+            metadata["continue"] = token(id.resource_version.into(), &start).into();
             if query.text("labelSelector").is_empty() && query.text("fieldSelector").is_empty() {
-                metadata["remainingItemCount"] = (items.len() - limit).into();
+                metadata["remainingItemCount"] = (all.len() - first - limit).into();
             }
-            items.truncate(limit);
-        }
+            self.api.open_lists.keep(id, all);
+            items
+        } else if options.token.is_empty() {
+            Rc::unwrap_or_clone(all)
+        } else {
+            self.api.open_lists.close(&id);
+            all[first..].to_vec()
+        };
         presenter.convert(&mut items).await?;
         Ok(Page { items, metadata })
+    }
+
+    /// The whole list from which an earlier page was cut.
+    async fn continued_list(&self, scope: Scope, version: u64) -> Result<(Revision, Rc<Vec<Stored>>), Failure> {
+        let id = ListId { kind: self.resource.kind, scope, resource_version: version };
+        let Some(known) = self.api.open_lists.get(&id) else {
+            let (revision, items) = self.list_at(id.scope, version, EXPIRED_TOKEN).await?;
+            return Ok((revision, Rc::new(items)));
+        };
+        // The page still fails if the server is down, or if etcd has compacted the revision.
+        let one_key = Scope { namespace: self.resource.namespaced.then(|| Name::new("/")), ..nothing() };
+        let checked = self.list_at(one_key, version, EXPIRED_TOKEN).await;
+        if checked.is_err() {
+            self.api.open_lists.close(&id);
+        }
+        Ok((checked?.0, known))
     }
 
     /// Without a version, the newest list. Otherwise the cache answers if it is recent enough.
@@ -200,6 +229,11 @@ impl Call<'_> {
         let causes = vec![Violation::new(Flaw::VersionTooLarge, "", message)];
         Err(Failure { retry_after: Some(1), ..failure.with(Details { causes, ..Details::default() }) })
     }
+}
+
+/// A scope without objects, for a list of which only the revision matters.
+pub fn nothing() -> Scope {
+    Scope { name: Some(Name::new("/")), ..Scope::all() }
 }
 
 fn token(version: Value, start: &str) -> String {

@@ -3,23 +3,21 @@
 //! A stream encodes events only when its connection has room for them. If the client is slow, the
 //! events wait in the [`Watch`], which is bounded.
 
-use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::fmt::Write;
-use std::rc::Rc;
-use std::sync::Arc;
 
-use clustersim_apiserver::catalog::Resource;
-use clustersim_base::{Duration, Name, Revision};
-use clustersim_objects::{Object, Stored};
-use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb, WatchEvent};
+use clustersim_base::{Duration, Revision};
+use clustersim_protocol::wire::api::{Body, Reason, Verb, WatchEvent};
 use clustersim_simulator::engine::plan::ClientVerb;
-use tokio::time::{Instant, timeout_at};
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::accept::{Shape, not_acceptable};
+use super::Call;
+use super::accept::not_acceptable;
+use super::open_streams::Slot;
 use super::options::ListOptions;
 use super::present::Presenter;
-use super::{Api, Call};
+use super::read::nothing;
 use crate::http::{Chunks, Content, Failure, Response, respond, texts};
 use crate::session::troubles::Struck;
 use crate::{Watch, logs};
@@ -31,69 +29,10 @@ const MAX_SECONDS: u64 = 365 * 86_400;
 const CHUNK: usize = 32 << 10;
 /// A watch gets its last bookmark so long before its end, as upstream (`nextBookmarkTime`).
 const LAST_BOOKMARK: std::time::Duration = std::time::Duration::from_secs(2);
-/// The number of events that [`Encoded`] keeps.
-const RECENT: usize = 256;
-
-/// Counts as one open stream until it is dropped.
-struct Slot(Rc<Cell<usize>>);
-
-impl Drop for Slot {
-    fn drop(&mut self) {
-        self.0.set(self.0.get() - 1);
-    }
-}
-
-impl Api {
-    fn slot(&self) -> Result<Slot, Failure> {
-        if self.streams.get() >= self.max_streams {
-            return Err(Failure::too_many(format!("too many watches: the limit is {}", self.max_streams)));
-        }
-        self.streams.set(self.streams.get() + 1);
-        Ok(Slot(self.streams.clone()))
-    }
-}
-
-/// The JSON of the objects in recent events, so that many watchers need only one encoding.
-pub struct Encoded(RefCell<Vec<Option<Encoding>>>);
-
-struct Encoding {
-    object: Arc<Object>,
-    version: u64,
-    resource: Resource,
-    json: String,
-}
-
-impl Default for Encoded {
-    fn default() -> Encoded {
-        Encoded(RefCell::new(std::iter::repeat_with(|| None).take(RECENT).collect()))
-    }
-}
-
-impl Encoded {
-    fn append(&self, presenter: &Presenter, stored: &Stored, out: &mut String) {
-        let (version, resource) = (presenter.versions.outward(stored.revision), &presenter.resource);
-        let place = &mut self.0.borrow_mut()[version as usize % RECENT];
-        let definition = |resource: &Resource| resource.custom.as_ref().map(Arc::as_ptr);
-        if let Some(known) = place
-            && Arc::ptr_eq(&known.object, &stored.object)
-            && known.version == version
-            && known.resource.api_version == resource.api_version
-            && definition(&known.resource) == definition(resource)
-        {
-            return out.push_str(&known.json);
-        }
-        let json = presenter.view(stored).to_string();
-        out.push_str(&json);
-        if json.len() <= CHUNK {
-            *place = Some(Encoding { object: stored.object.clone(), version, resource: resource.clone(), json });
-        }
-    }
-}
 
 /// The state of a watch between two chunks.
 struct Events {
     presenter: Presenter,
-    encoded: Rc<Encoded>,
     /// Events that are sent before those of `watch`.
     backlog: VecDeque<WatchEvent>,
     /// `None` if nothing follows the backlog.
@@ -111,7 +50,7 @@ struct Events {
     user_agent: String,
     /// The fault that keeps the watch silent.
     held_by: Option<Struck>,
-    _slot: Slot,
+    slot: Slot,
 }
 
 impl Call<'_> {
@@ -128,7 +67,7 @@ impl Call<'_> {
             }
             scope.name = Some(name.into());
         }
-        let (presenter, slot) = (self.presenter(false)?, self.api.slot()?);
+        let (presenter, slot) = (self.presenter(false)?, self.api.streams.open()?);
         let seconds = options.timeout_seconds.unwrap_or(DEFAULT_SECONDS).min(MAX_SECONDS);
         let (life, allows_bookmarks) = (std::time::Duration::from_secs(seconds), query.flag("allowWatchBookmarks"));
         let until = Instant::now() + life;
@@ -156,7 +95,6 @@ impl Call<'_> {
         let events = Events {
             watch: Some(link.read_as(&self.user).watch(self.resource.kind, scope, from, Duration::ZERO)?),
             presenter,
-            encoded: self.api.encoded.clone(),
             backlog,
             is_initial: options.sends_initial_events,
             allows_bookmarks,
@@ -166,15 +104,15 @@ impl Call<'_> {
             alarm: if allows_bookmarks && life > LAST_BOOKMARK { until - LAST_BOOKMARK } else { until },
             user_agent: self.request.header("user-agent").to_owned(),
             held_by: None,
-            _slot: slot,
+            slot,
         };
-        Ok(respond(200, "application/json", Content::Stream(Box::new(events).chunks())))
+        Ok(respond(200, "application/json", Content::Stream(Box::new(events).chunks(Break::None))))
     }
 
     pub async fn log(&self) -> Result<Response, Failure> {
         let (namespace, pod) = (self.target.namespace.unwrap_or_default(), self.target.name.unwrap_or_default());
         self.api.link.0.failed_attaches.borrow().check_log(self.request)?;
-        let slot = self.request.query.flag("follow").then(|| self.api.slot()).transpose()?;
+        let slot = self.request.query.flag("follow").then(|| self.api.streams.open()).transpose()?;
         let log = logs::open(&self.api.link, namespace, pod, &self.request.query).await?;
         Ok(match log {
             Some(log) => respond(200, "text/plain", Content::Stream(lines(log, slot))),
@@ -192,11 +130,6 @@ fn lines(mut log: logs::Log, _slot: Option<Slot>) -> Chunks {
     Chunks::new(async move { log.next().await.map(|chunk| (chunk, lines(log, _slot))) })
 }
 
-/// A scope without objects, for a list of which only the revision matters.
-fn nothing() -> Scope {
-    Scope { name: Some(Name::new("/")), ..Scope::all() }
-}
-
 fn expired(version: u64, oldest: u64) -> Response {
     let failure = Failure::new(410, "Expired", format!("too old resource version: {version} ({oldest})"));
     respond(200, "application/json", Content::Whole(error_event(&failure).into()))
@@ -206,9 +139,22 @@ fn error_event(failure: &Failure) -> String {
     format!("{{\"type\":\"ERROR\",\"object\":{}}}\n", failure.to_json())
 }
 
+/// What a watch does before it collects its next chunk.
+enum Break {
+    None,
+    /// Lets the other clients have a turn.
+    Yield,
+    Until(Instant),
+}
+
 impl Events {
-    fn chunks(mut self: Box<Events>) -> Chunks {
+    fn chunks(mut self: Box<Events>, before: Break) -> Chunks {
         Chunks::new(async move {
+            match before {
+                Break::None => {}
+                Break::Yield => yield_now().await,
+                Break::Until(end) => sleep_until(end).await,
+            }
             let mut chunk = String::new();
             while chunk.len() < CHUNK {
                 if self.held_by.is_some() && !chunk.is_empty() {
@@ -229,11 +175,20 @@ impl Events {
                 }
             }
             // A busy watch never waits, so it must look at the clock.
-            if Instant::now() >= self.alarm {
+            let now = Instant::now();
+            if now >= self.alarm {
                 self.ring().await;
             }
-            (!chunk.is_empty()).then(|| (chunk, self.chunks()))
+            let next = self.break_after(&chunk, now);
+            (!chunk.is_empty()).then(|| (chunk, self.chunks(next)))
         })
+    }
+
+    fn break_after(&self, chunk: &str, now: Instant) -> Break {
+        if chunk.len() >= CHUNK {
+            return Break::Yield;
+        }
+        self.slot.pause_after_chunk(now).map_or(Break::None, Break::Until)
     }
 
     /// Ends the watch, or adds its last bookmark, from which the client can continue.
@@ -287,11 +242,11 @@ impl Events {
                 return out.extend(error.map(|error| error_event(&error.into())));
             }
         };
-        if self.presenter.form.shape != Shape::Object {
+        if self.presenter.table.is_some() {
             return self.write_shaped(name, self.presenter.view(&stored), out);
         }
         out.extend(["{\"type\":\"", name, "\",\"object\":"]);
-        self.encoded.append(&self.presenter, &stored, out);
+        self.presenter.write(&stored, out);
         out.push_str("}\n");
     }
 

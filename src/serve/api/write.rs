@@ -135,7 +135,7 @@ impl Call<'_> {
                 _ => {}
             }
         }
-        Ok(presenter.list(&page.items, page.metadata))
+        Ok(presenter.list(page.items, page.metadata))
     }
 
     pub async fn bind_or_evict(&self, is_eviction: bool) -> Result<Response, Failure> {

@@ -14,11 +14,14 @@ use tokio::net::{UnixListener, UnixSocket};
 use tokio::task::spawn_local;
 
 use super::conversation::converse;
-use crate::http::{Limits, race, random_uid};
+use crate::http::{race, random_uid};
 use crate::link::Link;
 use crate::server::{PrivateFile, about};
 use crate::session::Entrance;
 use crate::session::Simulation;
+
+/// Many systems allow a process 1,024 open files.
+const MOST_CONNECTIONS: usize = 900;
 
 /// The file beside the sockets that leads `sim ctl` to the server. It has the format of a
 /// kubeconfig.
@@ -133,9 +136,7 @@ async fn listen<R: Simulation>(link: Link<R>, host: usize, path: PathBuf, socket
             None
         };
         let change = async { state.changed().await.ok().and(None) };
-        if let Some(stream) =
-            race(change, accept).await.filter(|_| Rc::strong_count(&open) <= Limits::default().connections)
-        {
+        if let Some(stream) = race(change, accept).await.filter(|_| Rc::strong_count(&open) <= MOST_CONNECTIONS) {
             let (conversation, open) = (converse(link.clone(), host, stream, state.clone()), open.clone());
             spawn_local(async move {
                 // The error of a connection concerns only its client.

@@ -7,10 +7,13 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
+    PKCS_ECDSA_P256_SHA256,
 };
 use ring::digest::{SHA256, digest};
 use ring::rand::{SecureRandom, SystemRandom};
 use rustls::ServerConfig;
+use rustls::crypto::CryptoProvider;
+use rustls::crypto::ring::kx_group;
 use rustls::pki_types::{PrivatePkcs8KeyDer, UnixTime};
 
 use super::Bearer;
@@ -88,8 +91,10 @@ users:
 }
 
 #[allow(deprecated, reason = "it lacks post-quantum key exchange, but this traffic never leaves the machine")]
-pub fn provider() -> Arc<rustls::crypto::CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+pub fn provider() -> Arc<CryptoProvider> {
+    // The default begins with P-384, which makes a handshake ten times as expensive.
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
+    Arc::new(CryptoProvider { kx_groups, ..rustls::crypto::ring::default_provider() })
 }
 
 /// An authority, and a server with a certificate from it. Strict verifiers refuse a certificate
@@ -98,7 +103,7 @@ fn certificates() -> Result<(Vec<u8>, ServerConfig), Box<dyn std::error::Error +
     let mut authority = parameters("clustersim authority", &[])?;
     authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     authority.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let authority_key = KeyPair::generate()?;
+    let authority_key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
     let root = authority.self_signed(&authority_key)?;
 
     let mut server = parameters(NAME, &["127.0.0.1", "localhost"])?;
@@ -106,7 +111,7 @@ fn certificates() -> Result<(Vec<u8>, ServerConfig), Box<dyn std::error::Error +
     server.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     server.use_authority_key_identifier_extension = true;
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
     let certificate = server.signed_by(&key, &Issuer::new(authority, authority_key))?;
 
     let mut tls = ServerConfig::builder_with_provider(provider())

@@ -13,6 +13,8 @@ use hyper::body::Incoming;
 use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
+use nix::sys::socket::{Backlog, listen};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
@@ -30,6 +32,13 @@ pub const MAX_BODY: usize = 3 << 20;
 /// The largest head of a request, and the size at which a connection stops reading a stream of
 /// events until the client has caught up.
 const MAX_BUFFER: usize = 256 << 10;
+/// Many systems allow a process this many open files, until it asks for more.
+const USUAL_FILES: rlim_t = 1024;
+const MOST_FILES: rlim_t = 24_000;
+/// The open files that are not connections of clients, and all those that are not watches.
+const OTHER_FILES: usize = 124;
+const FILES_WITHOUT_WATCH: usize = 512;
+const MOST_WATCHES: usize = 16_000;
 /// So many connections above the limit get a refusal. Further ones are closed at once.
 const REFUSED_CONNECTIONS: usize = 32;
 /// The first byte of every TLS connection: the record type of a handshake.
@@ -53,10 +62,11 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Limits {
+        let files = getrlimit(Resource::RLIMIT_NOFILE).map_or(USUAL_FILES, |(_, hard)| hard);
+        let files = files.clamp(USUAL_FILES, MOST_FILES) as usize;
         Limits {
-            // Many systems allow a process 1,024 open files.
-            connections: 900,
-            watches: 512,
+            connections: files - OTHER_FILES,
+            watches: (files - FILES_WITHOUT_WATCH).min(MOST_WATCHES),
             greeting: Duration::from_secs(10),
             // Go's client closes idle connections after 90 s. If the server closed them first, it
             // could cut off a write.
@@ -90,6 +100,8 @@ impl Listener {
     pub fn bind(port: u16) -> io::Result<Listener> {
         let socket = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         socket.set_nonblocking(true)?;
+        // Thousands of informers may connect at once.
+        listen(&socket, Backlog::MAXCONN)?;
         let port = socket.local_addr()?.port();
         Ok(Listener { socket, port, credentials: Credentials::new()?.into(), limits: Limits::default() })
     }
@@ -140,10 +152,22 @@ impl Listener {
             };
             // Each connection holds one reference.
             let open = Rc::strong_count(&server) - 1;
+            if open == USUAL_FILES as usize / 2 {
+                allow_more_files();
+            }
             if open < limits.connections + REFUSED_CONNECTIONS {
                 tokio::task::spawn_local(server.clone().connection(stream, open < limits.connections));
             }
         }
+    }
+}
+
+/// Raises the limit of open files. That waits until it is needed, because commands inherit it, and
+/// a program that calls `select` fails with a high one.
+fn allow_more_files() {
+    if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
+        // After a failure, further connections wait until others end.
+        _ = setrlimit(Resource::RLIMIT_NOFILE, hard.min(MOST_FILES).max(soft), hard);
     }
 }
 

@@ -330,10 +330,6 @@ impl Simulation for Run {
 }
 
 impl Session {
-    pub fn watch_count(&self) -> usize {
-        self.clients.watches.len()
-    }
-
     pub fn queue(&mut self, pending: Pending) -> Result<(), ApiError> {
         self.check()?;
         self.clients.pending.push_back(pending);
@@ -404,11 +400,6 @@ impl Session {
             Ok(()) => too_slow.into_iter().for_each(|id| self.cancel(id)),
             Err(error) => self.fail_all(&error, &error),
         }
-    }
-
-    /// The read for which a sender may have been named is not sent.
-    pub(crate) fn forget_reader(&mut self) {
-        self.clients.pending.pop_back_if(|last| matches!(last, Pending::Reader(_)));
     }
 
     /// Answers all requests and ends all watches with an error.

@@ -88,17 +88,21 @@ impl Table {
     /// The Table object. `metadata` is that of the list. Only the first event of a watch has the
     /// columns.
     pub fn print(&self, objects: Vec<Value>, metadata: Value, with_columns: bool, now: Time) -> Value {
-        let world = World::new(Vec::new(), now.into());
-        let mut table = json!({"kind": "Table", "apiVersion": self.api_version});
-        table["metadata"] = metadata;
-        table["columnDefinitions"] = if with_columns { self.columns.clone().into() } else { Value::Null };
-        table["rows"] = objects.into_iter().map(|object| self.row(object, &world)).collect();
+        let mut table = self.without_rows(metadata, with_columns);
+        table["rows"] = objects.into_iter().map(|object| self.row(object, now)).collect();
         table
     }
 
-    fn row(&self, mut object: Value, world: &World) -> Value {
+    pub(crate) fn without_rows(&self, metadata: Value, with_columns: bool) -> Value {
+        let mut table = json!({"kind": "Table", "apiVersion": self.api_version});
+        table["metadata"] = metadata;
+        table["columnDefinitions"] = if with_columns { self.columns.clone().into() } else { Value::Null };
+        table
+    }
+
+    pub(crate) fn row(&self, mut object: Value, now: Time) -> Value {
         let mut row = Value::default();
-        row["cells"] = (self.cells)(&object, world).into();
+        row["cells"] = (self.cells)(&object, &World::new(Vec::new(), now.into())).into();
         let ending = match object.text("status.phase") {
             phase @ "Succeeded" => Some((phase, "The pod has completed successfully.")),
             phase @ "Failed" => Some((phase, "The pod failed.")),

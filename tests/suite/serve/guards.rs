@@ -255,12 +255,12 @@ fn hostile_documents_and_names_get_a_status() {
 
 #[test]
 fn watches_over_the_limit_are_refused_until_one_ends() {
-    let server = Server::start(&["--paused"]);
+    let server = Server::start_after("ulimit -n 1024", &["--paused"]);
     let (mut client, path) = (server.client(), format!("{MAPS}?watch=true&labelSelector=none&timeoutSeconds=100"));
     let open = || send(&client, head(&client, &format!("GET {path}"), "").as_bytes());
     let mut watches: Vec<TcpStream> = Vec::new();
     // In batches, because the queue of a listening socket is short.
-    for _ in 0..Limits::default().watches / 64 {
+    for _ in 0..512 / 64 {
         let mut batch: Vec<TcpStream> = std::iter::repeat_with(open).take(64).collect();
         assert!(batch.iter_mut().all(|stream| code(stream) == 200));
         watches.extend(batch);

@@ -8,6 +8,7 @@ mod docker_programs;
 mod examples;
 mod guards;
 mod limits;
+mod load;
 mod manifests;
 mod mixed;
 mod page;
@@ -71,9 +72,19 @@ pub struct Watch(Lines);
 impl Server {
     /// Starts `sim serve --out TEMP ARGUMENTS`, and returns when it has printed its kubeconfig.
     pub fn start(arguments: &[&str]) -> Server {
+        Server::start_as(Command::new(SIM), arguments)
+    }
+
+    /// The same after a command of the shell, such as `ulimit`.
+    pub fn start_after(script: &str, arguments: &[&str]) -> Server {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &format!(r#"{script} && exec "$@""#), "sh", SIM]);
+        Server::start_as(shell, arguments)
+    }
+
+    fn start_as(mut command: Command, arguments: &[&str]) -> Server {
         let folder = tempfile::tempdir().unwrap();
         let errors = folder.path().join("stderr");
-        let mut command = Command::new(SIM);
         command.args(["serve", "--out"]).arg(folder.path().join("out")).args(arguments);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(File::create(&errors).unwrap());
         let mut process = Process(command.spawn().unwrap());
@@ -148,6 +159,12 @@ impl Server {
     /// Interrupts the server like Ctrl-C, and waits until it has saved the run.
     pub fn stop(self) -> Stopped {
         kill(Pid::from_raw(self.process.0.id() as i32), Signal::SIGINT).unwrap();
+        self.wait()
+    }
+
+    /// Ends the server with SIGKILL.
+    pub fn kill(mut self) -> Stopped {
+        self.process.0.kill().unwrap();
         self.wait()
     }
 

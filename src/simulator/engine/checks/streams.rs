@@ -23,7 +23,8 @@ use crate::engine::checks::{Breach, breach};
 /// The open watch streams of a run.
 #[derive(Clone, Default)]
 pub struct Streams {
-    /// A connection has at most about a dozen streams. That of a kubelet has two.
+    /// In the order of their ids. The connection of a kubelet has two streams, and that of outside
+    /// clients may have thousands.
     streams: Map<Conn, SmallVec<Stream, 2>>,
     /// Whether to keep what each stream requested. It is only needed to compare streams with a
     /// history.
@@ -139,11 +140,15 @@ impl Streams {
     }
 
     fn opened(&mut self, conn: Conn, id: u64, newest: Revision, requested: Option<Requested>) {
-        self.streams.entry(conn).or_default().push(Stream { id, newest, requested: requested.map(Box::new) });
+        let streams = self.streams.entry(conn).or_default();
+        let position = streams.partition_point(|stream| stream.id <= id);
+        streams.insert(position, Stream { id, newest, requested: requested.map(Box::new) });
     }
 
     fn ended(&mut self, conn: Conn, id: u64) {
-        if let Some(streams) = self.streams.get_mut(&conn) {
+        if self.find(conn, id).is_some()
+            && let Some(streams) = self.streams.get_mut(&conn)
+        {
             streams.retain(|stream| stream.id != id);
             if streams.is_empty() {
                 self.streams.remove(&conn);
@@ -152,7 +157,9 @@ impl Streams {
     }
 
     fn find(&mut self, conn: Conn, id: u64) -> Option<&mut Stream> {
-        self.streams.get_mut(&conn)?.iter_mut().find(|stream| stream.id == id)
+        let streams = self.streams.get_mut(&conn)?;
+        let position = streams.partition_point(|stream| stream.id < id);
+        streams.get_mut(position).filter(|stream| stream.id == id)
     }
 }
 

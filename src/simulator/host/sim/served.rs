@@ -5,7 +5,7 @@ mod images;
 mod names;
 mod versions;
 
-use clustersim_base::{Cause, Time};
+use clustersim_base::{Cause, Duration, Time};
 use clustersim_clients::outside::Outside;
 use clustersim_protocol::wire::Address;
 
@@ -106,16 +106,21 @@ impl Run {
     }
 
     /// Runs towards `until`, but stops after an instant with answers for outside clients or calls
-    /// of their webhooks, or after about `instants` instants.
-    pub fn run_some(&mut self, until: Time, instants: u32) {
+    /// of their webhooks, or after about `instants` instants. The events of watches are collected
+    /// for a moment, since each watcher gets one change at an instant of its own.
+    pub fn run_some(&mut self, mut until: Time, instants: u32) {
+        const COLLECTION: Duration = Duration::from_micros(100);
         for _ in 0..instants {
             let next = self.next_event().min(until);
             self.pass_time(next);
-            let has_news = self.outside().has_answers()
+            let has_news = self.outside().has_answered_request()
                 || self.engine.actors.has_new_calls()
                 || self.hosts().is_some_and(|hosts| hosts.has_outputs());
             if next == until || has_news || !self.engine.recorder.violations.is_empty() {
                 return;
+            }
+            if self.outside().has_answers() {
+                until = until.min(next + COLLECTION);
             }
         }
     }
