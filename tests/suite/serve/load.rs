@@ -142,8 +142,9 @@ fn the_replay_of_a_killed_server_has_each_acknowledged_write() {
     create(&server, 25, "");
     let end = format!("{}ms", (server.get("/sim/v1/status")["elapsedSeconds"].as_f64().unwrap() * 1e3).ceil());
     let stopped = server.kill();
-    let (objects, warnings) = replay(&stopped, "get", &["configmaps", "--at", &end]);
+    let (objects, _) = replay(&stopped, "get", &["configmaps", "--at", &end]);
     assert_eq!(objects.lines().filter(|line| line.starts_with("map-")).count(), 25, "{objects}");
+    let (_, warnings) = replay(&stopped, "run", &["--no-output"]);
     assert!(warnings.contains("its server was killed"), "{warnings}");
 }
 
