@@ -437,3 +437,22 @@ fn the_holder_of_a_lease_elects_a_leader() {
     assert_eq!(behaviour["lease"], json!({ "leaseDuration": "1m", "renewDeadline": "40s", "retryPeriod": "8s" }));
     assert_steady(&cluster, 120);
 }
+
+#[test]
+fn a_new_object_gets_no_uid_of_a_dump_that_sim_has_made() {
+    let folder = tempfile::tempdir().unwrap();
+    let get = |arguments: &[&str]| {
+        let output = crate::program::sim(folder.path(), &[&["get", "-o", "json"], arguments].concat());
+        fs::write(folder.path().join("dump.json"), &output.stdout).unwrap();
+        let list: Value = serde_json::from_slice(&output.stdout).unwrap();
+        let identity = |it: &Value| (it["metadata"]["uid"].to_string(), it["metadata"]["name"].to_string());
+        Vec::from_iter(list["items"].as_array().unwrap().iter().map(identity))
+    };
+    let mut names = BTreeMap::from_iter(get(&["node-failure", "nodes,deploy,rs,pods", "--at", "1m"]));
+    let scale = "steps=[{at: 10s, scale: {workload: web, replicas: 40}}]";
+    let pods = get(&["dump.json", "pods", "--at", "2m", "--set", scale]);
+    assert_eq!(pods.len(), 40);
+    for (uid, name) in pods {
+        assert_eq!(*names.entry(uid).or_insert(name.clone()), name);
+    }
+}

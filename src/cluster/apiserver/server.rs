@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
+use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Revision, Set, Stream, Time, stable_hash};
@@ -73,7 +74,7 @@ pub struct ApiServer {
     /// The process at the other end of each client's connection.
     pub(super) peers: Map<Conn, Address>,
     /// The sender on each connection from a pod.
-    pub(super) pod_users: Map<Conn, std::sync::Arc<Sender>>,
+    pub(super) pod_users: Map<Conn, Arc<Sender>>,
     /// The clients that accept no messages.
     pub(super) blocked_since: Map<Conn, Time>,
     pub(super) watchers: Watchers,
@@ -99,6 +100,7 @@ pub struct ApiServer {
     pub(super) topology_labels: TopologyLabels,
     pub(super) conditions: RecentConditions,
     uids: u64,
+    imported_uids: Arc<Set<Uid>>,
     pub(super) compaction: Compaction,
     timers: BinaryHeap<Reverse<(Time, Timer)>>,
     /// The timers of bookmarks, sorted. They are most timers, and are armed almost in this order.
@@ -229,6 +231,7 @@ impl ApiServer {
             topology_labels: TopologyLabels::default(),
             conditions: RecentConditions::default(),
             uids: 0,
+            imported_uids: Arc::default(),
             compaction: Compaction::default(),
             later_fills: Vec::new(),
             timers: BinaryHeap::new(),
@@ -237,6 +240,12 @@ impl ApiServer {
             outputs: Vec::new(),
             concerned: Vec::new(),
         }
+    }
+
+    /// Sets the uids of the objects in a dump. If `sim` has made the dump, new objects would get
+    /// them again.
+    pub fn avoid_uids(&mut self, imported: Arc<Set<Uid>>) {
+        self.imported_uids = imported;
     }
 
     /// Whether the server has listed every kind and can serve requests.
@@ -365,9 +374,14 @@ impl ApiServer {
     /// A new uid in the form of a version-4 UUID. It is unique because it is the hash of the
     /// server, its incarnation and a counter.
     pub(super) fn new_uid(&mut self) -> Uid {
-        self.uids += 1;
-        let half = |part: u8| stable_hash(&("uid", self.me, self.incarnation, self.uids, part));
-        uid(half(0), half(1))
+        loop {
+            self.uids += 1;
+            let half = |part: u8| stable_hash(&("uid", self.me, self.incarnation, self.uids, part));
+            let new = uid(half(0), half(1));
+            if !self.imported_uids.contains(&new) {
+                return new;
+            }
+        }
     }
 
     fn fire(&mut self, now: Time, out: &mut Outbox) {

@@ -21,7 +21,7 @@ use clustersim_apiserver::ApiServer;
 use clustersim_apiserver::webhooks::outside::Registered;
 use clustersim_autoscalers::Autoscaler;
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Name, Revision, SortedMap, SortedSet, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Name, Revision, Set, SortedMap, SortedSet, Time};
 use clustersim_clients::event_writer::{EVENT, EventWriter};
 use clustersim_clients::operator::Operator;
 use clustersim_clients::operator::etcdctl::Etcdctl;
@@ -33,7 +33,7 @@ use clustersim_etcd::EtcdMember;
 use clustersim_kubelet::Kubelet;
 use clustersim_objects::kinds::lease::NODE_LEASES;
 use clustersim_objects::pod::PodIp;
-use clustersim_objects::{Key, Kind};
+use clustersim_objects::{Key, Kind, Uid};
 use clustersim_protocol::wire::etcd::{Applied, StoreSnapshot};
 use clustersim_protocol::wire::load::{ApiSample, RequestClass, RequestTally};
 use clustersim_protocol::wire::{
@@ -107,6 +107,7 @@ pub struct Cluster {
     event_writer: Option<Box<EventWriter>>,
     /// The URLs of webhooks that outside clients have registered.
     pub registered: Registered,
+    imported_uids: Arc<Set<Uid>>,
     /// The sum of all clock drifts, in ppm.
     drift: u64,
     pub(super) clients: Vec<Option<traffic::ServiceClient>>,
@@ -147,6 +148,8 @@ impl Cluster {
     /// Creates a cluster without running processes. `service_ips` has the cluster IP of each
     /// traffic source's service, in the plan's order.
     pub fn new(plan: Arc<Plan>, service_ips: &[PodIp]) -> Cluster {
+        let imported = plan.imported.iter().flat_map(|imported| &imported.objects);
+        let imported_uids = Arc::new(imported.map(|object| object.meta().uid.clone()).collect());
         let mut client_plans = Vec::new();
         let mut ranges = Vec::new();
         for (source, service) in plan.traffic.iter().zip(service_ips) {
@@ -213,6 +216,7 @@ impl Cluster {
             outside: Outside::default(),
             event_writer: None,
             registered: Registered::default(),
+            imported_uids,
             drift,
             clients: none(client_plans.len()),
             client_plans,

@@ -49,6 +49,7 @@ impl Cluster {
                 let mut actor =
                     ApiServer::new(timings.apiserver.clone(), number, self.plan.first_members(), stream("server"));
                 actor.allow_calls(self.registered.clone());
+                actor.avoid_uids(self.imported_uids.clone());
                 *slot(&mut self.servers, number.0) = Some(Box::new(actor));
             }
             Address::Manager(replica) => {
