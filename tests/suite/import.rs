@@ -456,3 +456,16 @@ fn a_new_object_gets_no_uid_of_a_dump_that_sim_has_made() {
         assert_eq!(*names.entry(uid).or_insert(name.clone()), name);
     }
 }
+
+#[test]
+fn a_dump_is_imported_once_even_if_a_setting_is_wrong() {
+    let folder = tempfile::tempdir().unwrap();
+    let dump = crate::program::sim(folder.path(), &["bench", "--dump", "12"]);
+    fs::write(folder.path().join("dump.json"), &dump.stdout).unwrap();
+    let run = |set: &str| crate::program::sim(folder.path(), &["run", "dump.json", "--no-output", "--set", set]);
+    let (right, wrong) = (run("duration=10s"), run("duratio=10s"));
+    let remark = crate::program::complaints(&right).lines().next().expect("the import has a summary");
+    let complaints = crate::program::complaints(&wrong);
+    assert_eq!(complaints.matches(remark).count(), 1, "{complaints}");
+    assert!(complaints.contains("did you mean \"duration\""), "{complaints}");
+}

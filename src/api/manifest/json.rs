@@ -1,5 +1,7 @@
 //! Parses JSON strictly (RFC 8259) and keeps the position of each value.
 
+use std::cell::Cell;
+
 use jsonc_parser::ast;
 use jsonc_parser::common::Ranged;
 use jsonc_parser::{CollectOptions, CommentCollectionStrategy, ParseOptions, parse_to_ast};
@@ -185,8 +187,9 @@ impl Reader<'_> {
                     if let Some(message) = super::too_long(&key) {
                         return Err(self.error(key_offset, path.as_str(), message));
                     }
+                    let key_place = Some(self.place(key_offset));
                     let node = self.node(property.value, &path.key(&key), findings)?;
-                    entries.add(Entry { key, key_place: Some(self.place(key_offset)), node }, path, findings);
+                    entries.add(Entry { key, key_place, node }, path, findings);
                 }
                 Value::Map(entries.finish())
             }
@@ -202,6 +205,8 @@ pub struct Lines<'a> {
     /// Number of characters before each block of [`BLOCK`] bytes. With it, finding a column doesn't
     /// take a scan of the whole line, which may contain a million values.
     blocks: Vec<usize>,
+    /// The line of the last place. A reader mostly asks for the same line next, or the one after.
+    last_line: Cell<usize>,
 }
 
 /// The size of a block in bytes.
@@ -219,12 +224,12 @@ impl<'a> Lines<'a> {
             this
         };
         let blocks = text.as_bytes().chunks(BLOCK).map(count).collect();
-        Lines { text, starts, blocks }
+        Lines { text, starts, blocks, last_line: Cell::new(1) }
     }
 
     pub fn place(&self, offset: usize) -> Place {
         let offset = offset.min(self.text.len());
-        let line = self.starts.partition_point(|start| *start <= offset).max(1);
+        let line = self.line_of(offset);
         let start = self.starts[line - 1];
         let before = if offset - start < BLOCK {
             characters(&self.text.as_bytes()[start..offset])
@@ -232,6 +237,15 @@ impl<'a> Lines<'a> {
             self.characters_before(offset) - self.characters_before(start)
         };
         Place { line: line as u32, column: before as u32 + 1 }
+    }
+
+    fn line_of(&self, offset: usize) -> usize {
+        let has_begun = |line: usize| self.starts.get(line - 1).is_some_and(|start| *start <= offset);
+        let last = self.last_line.get();
+        let near = (last..last + 4).find(|line| has_begun(*line) && !has_begun(line + 1));
+        let line = near.unwrap_or_else(|| self.starts.partition_point(|start| *start <= offset));
+        self.last_line.set(line);
+        line
     }
 
     fn characters_before(&self, offset: usize) -> usize {
@@ -260,5 +274,17 @@ mod tests {
         }
         assert_eq!(lines.place(text.len()), Place { line: 2, column: 3 });
         assert_eq!(Lines::new("").place(0), Place { line: 1, column: 1 });
+    }
+
+    #[test]
+    fn a_line_does_not_depend_on_the_one_that_was_found_before() {
+        let text = "a\n\n\nbc\nd\n\n\n\n\ne\n";
+        let lines = Lines::new(text);
+        for before in 0..=text.len() {
+            for offset in 0..=text.len() {
+                lines.line_of(before);
+                assert_eq!(lines.line_of(offset), text[..offset].matches('\n').count() + 1, "{before}, {offset}");
+            }
+        }
     }
 }

@@ -98,6 +98,12 @@ impl InputOptions {
         Ok(cluster.source)
     }
 
+    /// The same for a file that seems to be a dump. `None` for any other input, and after an error.
+    fn import_if_dump(&self, named: &str) -> Option<Source> {
+        let is_file = Path::new(named).is_file() && !clustersim_scenario::names_trace(named);
+        if is_file && clustersim_import::looks_like_dump(named) { self.import(named).ok() } else { None }
+    }
+
     fn plain<'a>(&'a self, named: &'a str, target: Target, kinds: &'a CustomKinds) -> Plain<'a> {
         let namespace = self.namespace.as_deref();
         Plain { named, recursive: self.recursive, namespace, target, losses: &self.losses, kinds }
@@ -167,6 +173,11 @@ impl Input {
 
     /// Like [`Input::new`], for a caller that has looked for a Compose project itself.
     pub fn without_compose(named: &str, options: InputOptions) -> Input {
+        // A large dump would first be parsed several times as manifests.
+        if let Some(source) = options.import_if_dump(named) {
+            let content = options.kinds().map(|kinds| Content::Scenario(source, kinds));
+            return Input { converted: OnceLock::from(None), ..Input::of(named, options, content) };
+        }
         let content = options.read(named);
         Input::of(named, options, content)
     }
