@@ -1,5 +1,8 @@
 //! Measures the event loop and the simulated host, with actors that do almost nothing: the cost of
 //! an event itself.
+//!
+//! Only the two event loops are compiled here. The other functions are inline, so that the caller's
+//! unoptimised crate compiles the set-up of a run and its end.
 
 use std::sync::Arc;
 
@@ -26,6 +29,7 @@ pub struct Rate {
 }
 
 /// A plan that has only machines.
+#[inline]
 fn bare() -> Plan {
     let source = clustersim_scenario::find("bench-cluster").expect("it is shipped");
     let small = ["cluster.nodes[0].count=3".to_owned(), "workload[0].copies=1".to_owned()];
@@ -66,6 +70,12 @@ impl Actors for PingPong {
     }
 }
 
+#[inline(never)]
+fn advance_ping_pong(engine: &mut Engine<PingPong, SimHost>, until: Time) {
+    engine.run_until(until);
+}
+
+#[inline]
 pub fn ping_pong(name: &'static str, latency: Distribution, quick: bool) -> Rate {
     let mut plan = bare();
     let all = || latency.clone();
@@ -79,7 +89,7 @@ pub fn ping_pong(name: &'static str, latency: Distribution, quick: bool) -> Rate
     };
     let places = [(Address::Operator, MachineId(0)), (Address::Api(Server(1)), MachineId(1))];
     // A round trip takes two events and two milliseconds.
-    run(name, plan, &places, PingPong, Time::from_secs(if quick { 100 } else { 1_000 }))
+    run(name, plan, &places, (PingPong, advance_ping_pong), Time::from_secs(if quick { 100 } else { 1_000 }))
 }
 
 /// Many actors, each with a timer that is set again when it fires.
@@ -106,25 +116,39 @@ impl Actors for Timers {
     }
 }
 
+#[inline(never)]
+fn advance_timers(engine: &mut Engine<Timers, SimHost>, until: Time) {
+    engine.run_until(until);
+}
+
+#[inline]
 pub fn timers(name: &'static str, count: u32, quick: bool) -> Rate {
     let places: Vec<_> = (0..count).map(|number| (Address::Kubelet(NodeId(number)), MachineId(0))).collect();
     // 1,000 timers fire per virtual second, however many there are.
     let mean = Duration::from_millis(u64::from(count));
     let actors = Timers { due: vec![Time::NEVER; count as usize], mean, stream: Seed(1).stream("timers") };
-    run(name, bare(), &places, actors, Time::from_secs(if quick { 200 } else { 2_000 }))
+    run(name, bare(), &places, (actors, advance_timers), Time::from_secs(if quick { 200 } else { 2_000 }))
 }
 
-fn run<A: Actors>(name: &'static str, plan: Plan, places: &[(Address, MachineId)], actors: A, length: Time) -> Rate {
+type Advance<A> = fn(&mut Engine<A, SimHost>, Time);
+
+fn run<A: Actors>(
+    name: &'static str,
+    plan: Plan,
+    places: &[(Address, MachineId)],
+    (actors, advance): (A, Advance<A>),
+    length: Time,
+) -> Rate {
     let starts: Vec<(Address, Time)> = places.iter().map(|(address, _)| (*address, Time::ZERO)).collect();
     let plan = Arc::new(plan);
     let host = SimHost::new(plan.clone(), places);
     let mut engine = Engine::new(actors, host, &starts, Time::ZERO, plan.seed, Vec::new(), Options::default());
     // Exclude the start of the actors and the first allocations.
-    engine.run_until(Time::from_millis(1));
+    advance(&mut engine, Time::from_millis(1));
     let mut best = 0f64;
     for part in 1..=5 {
         let before = engine.events();
-        let seconds = measure::time(|| engine.run_until(Time::from_nanos(length.nanos() / 5 * part)));
+        let seconds = measure::time(|| advance(&mut engine, Time::from_nanos(length.nanos() / 5 * part)));
         best = best.max((engine.events() - before) as f64 / seconds / 1e6);
     }
     Rate { name, events: best }

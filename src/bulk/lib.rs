@@ -1,5 +1,5 @@
 //! Writes the files of a run that grow with its number of pods: four [`tables`], and the record.
-//! This crate is optimised, so that `report` and `saved` need not be.
+//! It also decompresses records. This crate is optimised, so that `report` and `saved` need not be.
 
 pub mod sheet;
 pub mod tables;
@@ -13,6 +13,12 @@ use serde::Serialize;
 #[inline(never)]
 pub fn encode_record(record: &Record, output: &mut dyn Write) -> io::Result<()> {
     encode(record, output)
+}
+
+/// The bytes in a zstd frame. Like [`encode_record`], it spares its caller a copy of generic code.
+#[inline(never)]
+pub fn decompress(frame: &[u8]) -> io::Result<Vec<u8>> {
+    zstd::decode_all(frame)
 }
 
 /// Writes a value as MessagePack, with the names of its fields and variants.

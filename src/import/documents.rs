@@ -286,7 +286,7 @@ impl FilePiece<'_> {
         let is_large = text.len() > LARGEST_QUICK && text.split('\n').map(str::len).sum::<usize>() > LARGEST_QUICK;
         let quick = match self.syntax {
             _ if is_large => None,
-            Syntax::Json => serde_json::from_str(&text).ok(),
+            Syntax::Json => clustersim_objects::json_text::read(&text).ok(),
             Syntax::Yaml => clustersim_manifest::parse_quickly(&without_managed_fields(&text)),
         };
         quick.map_or_else(|| self.parse_with_places(file, &text), Ok)

@@ -479,7 +479,7 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
                     }
                     redact::object(&mut value);
                 }
-                (kind, serde_json::to_string(&value).expect("a tree of JSON can be written"))
+                (kind, clustersim_objects::json_text::write(&value))
             },
         ),
     };

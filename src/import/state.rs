@@ -190,7 +190,7 @@ pub fn mask(dump: &mut Dump) -> Mask {
 }
 
 fn tree(text: &str) -> Value {
-    serde_json::from_str(text).expect("the import has written this JSON")
+    clustersim_objects::json_text::read(text).expect("the import has written this JSON")
 }
 
 fn typed(kind: Kind, text: &str, clock: Clock) -> Result<Typed, String> {

@@ -93,7 +93,7 @@ fn objects(state: &ImportState) -> Vec<String> {
             None => object.to_json(),
         };
         // JSON may have control characters that YAML forbids.
-        printable(&serde_json::to_string(&value).expect("a tree of JSON can be written")).into_owned()
+        printable(&clustersim_objects::json_text::write(&value)).into_owned()
     };
     all.into_par_iter().map(text).collect()
 }

@@ -46,7 +46,7 @@ fn frame(version: u8, output: &mut dyn Write, encode: &dyn Fn(&mut dyn Write) ->
 
 /// Reads a record of any released version. The error says what is wrong with the bytes.
 pub fn unpack(file: &[u8]) -> Result<Record, String> {
-    let bytes = zstd::decode_all(file).map_err(|error| error.to_string())?;
+    let bytes = clustersim_bulk::decompress(file).map_err(|error| error.to_string())?;
     let mut record: Record = match bytes.split_first() {
         Some((3, body)) => rmp_serde::from_slice(body).map_err(|error| error.to_string()),
         Some((2, body)) => {

@@ -54,7 +54,6 @@ pub mod discovery;
 mod docker;
 mod doors;
 mod exec;
-pub mod http;
 mod journal;
 mod link;
 pub mod logs;
@@ -71,6 +70,7 @@ mod tokens;
 mod webhooks;
 
 pub use clock::{Pace, Speed, time_of_day};
+pub use clustersim_http as http;
 pub use docker::{CONTROL_FILE, check_socket_folder};
 pub use link::Versions;
 pub(crate) use link::{Link, Watch};

@@ -123,7 +123,8 @@ pub(crate) fn serve_as<R: Simulation>(
     start: Starter<R>,
 ) -> io::Result<Ended> {
     let Options { port, folder, .. } = options;
-    let listener = Listener::bind(*port).map_err(|error| about(&format!("cannot listen on port {port}"), error))?;
+    let listener = Listener::bind(*port, clustersim_report::page::live_html);
+    let listener = listener.map_err(|error| about(&format!("cannot listen on port {port}"), error))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let cannot_write = |error| about(&format!("cannot write to {}", folder.display()), error);
     let (masks, scenario) = Masks::of_scenario(&served::with_journal(&loaded.resolved));

@@ -24,6 +24,7 @@ pub mod images;
 pub mod imported;
 pub mod int_or_string;
 pub mod intake;
+pub mod json_text;
 pub mod key;
 pub mod kinds;
 mod label_index;

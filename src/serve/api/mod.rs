@@ -41,24 +41,22 @@ use accept::{Form, Shape};
 use open_streams::OpenStreams;
 use path::Target;
 
-impl Listener {
-    /// Serves the API of a cluster until the future is dropped. It must run in a `LocalSet`.
-    pub(crate) async fn run(self, link: Link) {
-        let release = link.inspect(|run| run.plan.timings.apiserver.release);
-        let api = Rc::new(Api {
-            link,
-            url: self.url(),
-            credentials: self.credentials(),
-            built_in: Catalog::built_in(release),
-            defined: RefCell::new(Defined { catalog: Rc::new(Catalog::built_in(release)), ..Defined::default() }),
-            open_api: openapi::Documents::default(),
-            streams: OpenStreams::new(self.limits.watches),
-            encoded: Rc::default(),
-            open_lists: pages::OpenLists::default(),
-            page: page::Routes::default(),
-        });
-        self.serve(Box::new(move |request| Box::pin(api.clone().answer(request)))).await;
-    }
+/// Serves the API of a cluster until the future is dropped. It must run in a `LocalSet`.
+pub(crate) async fn serve(listener: Listener, link: Link) {
+    let release = link.inspect(|run| run.plan.timings.apiserver.release);
+    let api = Rc::new(Api {
+        link,
+        url: listener.url(),
+        credentials: listener.credentials(),
+        built_in: Catalog::built_in(release),
+        defined: RefCell::new(Defined { catalog: Rc::new(Catalog::built_in(release)), ..Defined::default() }),
+        open_api: openapi::Documents::default(),
+        streams: OpenStreams::new(listener.limits.watches),
+        encoded: Rc::default(),
+        open_lists: pages::OpenLists::default(),
+        page: page::Routes::default(),
+    });
+    listener.serve(Box::new(move |request| Box::pin(api.clone().answer(request)))).await;
 }
 
 /// The state that all requests share.
@@ -98,6 +96,7 @@ struct Call<'a> {
 
 impl Api {
     async fn answer(self: Rc<Api>, request: Request) -> Response {
+        self.open_lists.close_abandoned(tokio::time::Instant::now());
         let answer = self.answer_in_time(&request).await;
         // Discovery, logs and the like take no verb, but their client is busy, too.
         if !request.path.starts_with("/sim/") && !request.path.contains("/leases") {
@@ -143,7 +142,7 @@ impl Api {
             return self.kubeconfig(request).await;
         } else if request.path.starts_with("/sim/v1/") {
             return crate::control::handle(&self.link, request).await;
-        } else if let Some(route) = request.path.strip_prefix(page::PATH) {
+        } else if let Some(route) = request.path.strip_prefix(http::PAGE_PATH) {
             let is_drain = route == "/drain";
             return if is_drain {
                 page::drain(&self.link, request).await

@@ -153,7 +153,7 @@ impl Call<'_> {
             if query.text("labelSelector").is_empty() && query.text("fieldSelector").is_empty() {
                 metadata["remainingItemCount"] = (all.len() - first - limit).into();
             }
-            self.api.open_lists.keep(id, all);
+            self.api.open_lists.keep(tokio::time::Instant::now(), id, all);
             items
         } else if options.token.is_empty() {
             Rc::unwrap_or_clone(all)

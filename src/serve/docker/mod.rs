@@ -129,7 +129,7 @@ impl Drop for Exchange {
 
 /// The routes on the server's port.
 async fn control(link: Link<HostsRun>, routes: Rc<page::Routes>, request: http::Request) -> Response {
-    let answer = match request.path.strip_prefix(page::PATH) {
+    let answer = match request.path.strip_prefix(http::PAGE_PATH) {
         _ if request.path == "/sim/v1/kubeconfig" => Err(needs_cluster()),
         Some(route) => routes.handle(&link, route, &request),
         None if request.path.starts_with("/sim/v1/") => crate::control::handle(&link, &request).await,

@@ -18,16 +18,13 @@ pub(crate) use actions::MANAGER;
 use clustersim_base::words::span;
 use clustersim_base::{Duration, Name, Time};
 use clustersim_report::Report;
-use clustersim_report::page::{Answer, Interest, Page, Tone, live_html};
-use hyper::header::{HeaderValue, X_FRAME_OPTIONS};
+use clustersim_report::page::{Answer, Interest, Page, Tone};
 use serde_json::{Value, json};
 
 use crate::clock::{WallTime, wall_now};
 use crate::http::{self, Content, Failure, Request, Response, respond};
 use crate::session::{Session, Simulation, drains};
 use crate::{Link, control};
-
-pub const PATH: &str = "/sim/page";
 
 /// After computing a page, the server keeps it for so many times as long. Its only thread also
 /// runs the simulation.
@@ -68,12 +65,6 @@ struct Inputs {
     drains: Vec<Name>,
 }
 
-pub fn shell() -> Response {
-    let mut response = respond(200, "text/html; charset=utf-8", Content::Whole(live_html().into()));
-    response.headers_mut().insert(X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
-    response
-}
-
 /// The route that only a cluster has.
 pub async fn drain(link: &Link, request: &Request) -> Result<Response, Failure> {
     if request.method != "POST" {
@@ -84,7 +75,7 @@ pub async fn drain(link: &Link, request: &Request) -> Result<Response, Failure> 
 }
 
 impl Routes {
-    /// `route` is the part of the path after [`PATH`].
+    /// `route` is the part of the path after [`http::PAGE_PATH`].
     pub fn handle<R: Simulation>(&self, link: &Link<R>, route: &str, request: &Request) -> Result<Response, Failure> {
         let text = match (request.method.as_str(), route) {
             ("GET", "/data") => link.change(|session| self.data(session, request)),

@@ -116,7 +116,7 @@ impl Simulation for Run {
             entrance.files.extend(of_hosts.files);
         }
         link.0.authority.replace(listener.authority());
-        spawn_local(listener.run(link.clone()));
+        spawn_local(crate::api::serve(listener, link.clone()));
         Ok(entrance)
     }
 

@@ -38,7 +38,7 @@ fn endless(_farewell: Farewell) -> Chunks {
 
 impl Front {
     fn start(limits: Limits) -> Front {
-        let mut listener = Listener::bind(0).unwrap();
+        let mut listener = Listener::bind(0, String::new).unwrap();
         listener.limits = limits;
         let kubeconfig = listener.kubeconfig();
         let ((farewell, dropped), (_stop, stopped)) = (channel(), tokio::sync::oneshot::channel());
@@ -259,7 +259,6 @@ fn watches_over_the_limit_are_refused_until_one_ends() {
     let (mut client, path) = (server.client(), format!("{MAPS}?watch=true&labelSelector=none&timeoutSeconds=100"));
     let open = || send(&client, head(&client, &format!("GET {path}"), "").as_bytes());
     let mut watches: Vec<TcpStream> = Vec::new();
-    // In batches, because the queue of a listening socket is short.
     for _ in 0..512 / 64 {
         let mut batch: Vec<TcpStream> = std::iter::repeat_with(open).take(64).collect();
         assert!(batch.iter_mut().all(|stream| code(stream) == 200));

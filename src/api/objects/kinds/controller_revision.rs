@@ -2,7 +2,7 @@
 //! several revisions to run side by side and make rollbacks possible.
 
 use clustersim_base::{KubernetesVersion, Name};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use crate::intake::Strategy;
@@ -42,8 +42,13 @@ pub struct RevisionTemplate {
     /// Always `replace`: the patch replaces the whole template.
     #[serde(rename = "$patch")]
     pub directive: Name,
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "template_from_json")]
     pub template: PodTemplate,
+}
+
+/// `flatten` has a deserializer of its own, for which all fields of a pod would be compiled again.
+fn template_from_json<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PodTemplate, D::Error> {
+    serde_json::from_value(Value::deserialize(deserializer)?).map_err(serde::de::Error::custom)
 }
 
 impl Resource for ControllerRevision {

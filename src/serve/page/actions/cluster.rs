@@ -74,7 +74,7 @@ fn of_object(run: &Run, key: &Key, item: &Item) -> Vec<Action> {
     let mut actions = Vec::new();
     if kind == Kind::Node {
         let is_cordoned = object.and_then(Object::as_node).is_some_and(|node| node.spec.unschedulable);
-        let drain = format!("{}/drain?node={}", crate::page::PATH, encoded(key.name()));
+        let drain = format!("{}/drain?node={}", crate::http::PAGE_PATH, encoded(key.name()));
         actions.push(power_off(run, "Power off", &[item], json!({ "nodes": [item.name] })));
         actions.push(action("Drain", "POST", drain, json!({})));
         let uncordon = patch("Uncordon", json!({ "spec": { "unschedulable": null } }));

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hyper::Method;
 use hyper::body::Incoming;
-use hyper::header::{CONNECTION, HeaderValue};
+use hyper::header::{CONNECTION, HeaderValue, X_FRAME_OPTIONS};
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
@@ -22,11 +22,12 @@ use tokio_rustls::TlsAcceptor;
 use super::credentials::Credentials;
 use super::failure::Failure;
 use super::request::Request;
-use super::response::{Content, Response};
+use super::response::{Content, Response, respond};
 use super::socket::{Socket, Stream, drain};
 use super::{guard, race};
-use crate::page;
 
+/// The path of the live page. Only its HTML is served without a token.
+pub const PAGE_PATH: &str = "/sim/page";
 /// The largest body of a request: 3 MiB, as upstream (`MaxRequestBodyBytes`).
 pub const MAX_BODY: usize = 3 << 20;
 /// The largest head of a request, and the size at which a connection stops reading a stream of
@@ -84,6 +85,7 @@ pub struct Listener {
     socket: std::net::TcpListener,
     port: u16,
     credentials: Arc<Credentials>,
+    page_html: fn() -> String,
     pub limits: Limits,
 }
 
@@ -91,19 +93,20 @@ pub struct Listener {
 struct Server {
     port: u16,
     credentials: Arc<Credentials>,
+    page_html: fn() -> String,
     limits: Limits,
     handler: Handler,
 }
 
 impl Listener {
     /// With port 0, the system chooses a free port.
-    pub fn bind(port: u16) -> io::Result<Listener> {
+    pub fn bind(port: u16, page_html: fn() -> String) -> io::Result<Listener> {
         let socket = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         socket.set_nonblocking(true)?;
         // Thousands of informers may connect at once.
         listen(&socket, Backlog::MAXCONN)?;
         let port = socket.local_addr()?.port();
-        Ok(Listener { socket, port, credentials: Credentials::new()?.into(), limits: Limits::default() })
+        Ok(Listener { socket, port, credentials: Credentials::new()?.into(), page_html, limits: Limits::default() })
     }
 
     pub fn port(&self) -> u16 {
@@ -114,7 +117,7 @@ impl Listener {
         &self.credentials.token
     }
 
-    pub(crate) fn credentials(&self) -> Arc<Credentials> {
+    pub fn credentials(&self) -> Arc<Credentials> {
         self.credentials.clone()
     }
 
@@ -126,11 +129,11 @@ impl Listener {
     /// certificate.
     pub fn page_url(&self) -> String {
         let token: String = form_urlencoded::byte_serialize(self.token().as_bytes()).collect();
-        format!("http://127.0.0.1:{}{}#token={token}", self.port, page::PATH)
+        format!("http://127.0.0.1:{}{PAGE_PATH}#token={token}", self.port)
     }
 
     /// The certificate of the server's authority, in PEM.
-    pub(crate) fn authority(&self) -> String {
+    pub fn authority(&self) -> String {
         self.credentials.authority()
     }
 
@@ -141,9 +144,9 @@ impl Listener {
 
     /// Serves until the future is dropped. It must run in a `LocalSet`.
     pub async fn serve(self, handler: Handler) {
-        let Listener { socket, port, credentials, limits } = self;
+        let Listener { socket, port, credentials, page_html, limits } = self;
         let socket = TcpListener::from_std(socket).expect("the runtime accepts a listening socket");
-        let server = Rc::new(Server { port, credentials, limits, handler });
+        let server = Rc::new(Server { port, credentials, page_html, limits, handler });
         loop {
             let Ok((stream, _)) = socket.accept().await else {
                 // Usually the process has no file descriptors left, until a connection ends.
@@ -226,6 +229,12 @@ impl Server {
         }
     }
 
+    fn page(&self) -> Response {
+        let mut response = respond(200, "text/html; charset=utf-8", Content::Whole((self.page_html)().into()));
+        response.headers_mut().insert(X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
+        response
+    }
+
     async fn answer(
         &self,
         request: hyper::Request<Incoming>,
@@ -240,8 +249,8 @@ impl Server {
         }
         guard::check_sender(&head, self.port)?;
         // A browser can't send the token before it has the page's scripts.
-        if head.method == Method::GET && head.uri.path() == page::PATH {
-            return Ok(page::shell());
+        if head.method == Method::GET && head.uri.path() == PAGE_PATH {
+            return Ok(self.page());
         }
         let bearer = guard::check_token(&head, &self.credentials)?;
         if !has_room {

@@ -19,7 +19,7 @@ use super::spdy::{self, Frame};
 use super::{Content, Failure, MAX_BODY, Request, Response};
 
 /// Takes over a connection after the answer with the status 101.
-pub struct Upgrade(pub(crate) Box<dyn FnOnce(Box<dyn Stream>) -> Conversation>);
+pub struct Upgrade(pub Box<dyn FnOnce(Box<dyn Stream>) -> Conversation>);
 pub type Conversation = Pin<Box<dyn Future<Output = ()>>>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,34 +1,36 @@
 //! HTTP on a loopback port: connections, TLS, the token and the limits, and a small client.
 //!
+//! Unlike `serve`, this crate has no unoptimised dependency, so all its generic code is fast.
+//!
 //! Invariant: a handler only sees requests that have a token of this server and a complete body.
 
-pub(crate) mod channels;
+pub mod channels;
 mod client;
 mod credentials;
 mod failure;
 mod guard;
 mod listener;
-pub(crate) mod outbound;
+pub mod outbound;
 mod request;
 mod response;
 mod signer;
-pub(crate) mod socket;
-pub(crate) mod spdy;
+pub mod socket;
+pub mod spdy;
 
 pub use client::{Answer, Client, Lines};
-pub(crate) use credentials::Credentials;
+pub use credentials::Credentials;
 pub use failure::{Failure, texts};
-pub use listener::{Handler, Limits, Listener, MAX_BODY};
+pub use listener::{Handler, Limits, Listener, MAX_BODY, PAGE_PATH};
 pub use request::{Bearer, Query, Request};
 pub use response::{Chunks, Content, Response, json, respond, text, warn};
 pub use signer::Signed;
-pub(crate) use signer::{ALGORITHM, random_uid};
+pub use signer::{ALGORITHM, random_uid};
 
 use std::pin::pin;
 use std::task::Poll;
 
 /// Returns the result of the future that ends first. If both are ready, `first` wins.
-pub(crate) async fn race<T>(first: impl Future<Output = T>, second: impl Future<Output = T>) -> T {
+pub async fn race<T>(first: impl Future<Output = T>, second: impl Future<Output = T>) -> T {
     let (mut first, mut second) = (pin!(first), pin!(second));
     std::future::poll_fn(|context| match first.as_mut().poll(context) {
         Poll::Pending => second.as_mut().poll(context),

@@ -114,7 +114,10 @@ fn certificates() -> Result<(Vec<u8>, ServerConfig), Box<dyn std::error::Error +
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
     let certificate = server.signed_by(&key, &Issuer::new(authority, authority_key))?;
 
-    let mut tls = ServerConfig::builder_with_provider(provider())
+    // Go's clients get P-384 whenever a server has it.
+    let mut cheap = Arc::unwrap_or_clone(provider());
+    cheap.kx_groups.retain(|group| group.name() != kx_group::SECP384R1.name());
+    let mut tls = ServerConfig::builder_with_provider(Arc::new(cheap))
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(vec![certificate.der().clone()], PrivatePkcs8KeyDer::from(key.serialize_der()).into())?;
@@ -130,4 +133,18 @@ fn parameters(subject: &str, hosts: &[&str]) -> Result<CertificateParams, rcgen:
     parameters.not_before = now - DAY;
     parameters.not_after = now + DAY * VALID_DAYS;
     Ok(parameters)
+}
+
+#[cfg(test)]
+mod tests {
+    use rustls::NamedGroup;
+
+    use super::*;
+
+    #[test]
+    fn only_a_client_has_the_expensive_curve() {
+        let has_it = |provider: &CryptoProvider| provider.kx_groups.iter().any(|it| it.name() == NamedGroup::secp384r1);
+        let (_, server) = certificates().unwrap();
+        assert!(has_it(&provider()) && !has_it(server.crypto_provider()));
+    }
 }
