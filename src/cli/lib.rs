@@ -37,7 +37,6 @@ mod memory;
 mod merge;
 mod minimize;
 mod new;
-mod operator;
 mod oracle;
 mod plain;
 mod plan;

@@ -75,8 +75,7 @@ impl Call<'_> {
             return Ok(done);
         }
         let point = self.point(verb, &done.stored.key);
-        let act = Act::Write { has_precondition, creates: done.effect == Effect::Created };
-        match link.change(|session| session.after_act(&point, user_agent, act)) {
+        match link.change(|session| session.after_act(&point, user_agent, Act::Write { has_precondition })) {
             Some(_) => Err(Failure::hang_up()),
             None => Ok(done),
         }

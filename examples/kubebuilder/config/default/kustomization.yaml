@@ -1,2 +1,0 @@
-namespace: sites-system
-resources: [../crd, ../rbac, ../manager, ../webhook]

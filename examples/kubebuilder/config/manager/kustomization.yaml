@@ -1,1 +1,0 @@
-resources: [manager.yaml]

@@ -1,1 +1,0 @@
-resources: [manifests.yaml, service.yaml]
