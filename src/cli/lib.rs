@@ -37,6 +37,7 @@ mod memory;
 mod merge;
 mod minimize;
 mod new;
+mod operator;
 mod oracle;
 mod plain;
 mod plan;

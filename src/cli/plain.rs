@@ -52,6 +52,7 @@ impl PlainOptions {
             first_sets: graph.before(&[]),
             kind_files: kinds.kinds,
             has_controllers: false,
+            files: Vec::new(),
             note: Some(|line| eprintln!("note: {}", clustersim_base::text::printable(line))),
         }
     }
@@ -64,6 +65,10 @@ impl PlainOptions {
     /// Loads a scenario, manifests, a dump, or the scenario of a run's folder.
     pub fn load(&self, named: &str, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
         Input::without_compose(named, self.lowered()).load(sets)
+    }
+
+    pub fn is_recursive(&self) -> bool {
+        self.recursive
     }
 
     /// The options that the command line has.

@@ -9,10 +9,12 @@ use clustersim_report::folder::Reserved;
 use clustersim_scenario::secrets::plain_credentials;
 use clustersim_scenario::{InputError, Loaded, served};
 use clustersim_serve::{Ended, Notice, Options, Pace, Speed};
+use clustersim_simulation::input::InputOptions;
 use clustersim_simulator::engine;
 
 use super::compose::{ComposeOptions, Selection, shell_variable};
 use super::files::{FileOptions, warn_of_credentials};
+use super::operator::{Inputs, OperatorOptions};
 use super::plain::PlainOptions;
 use super::{Outcome, lacking, print_errors, print_out};
 
@@ -41,14 +43,21 @@ Examples:
   sim serve node-failure --paused
   sim serve dump.tar.gz --speed 60
   sim serve --without scheduler
+  sim serve --api-only -- go test ./internal/controller/
+  sim serve config/default config/samples -- bin/manager
   sim serve --skip-waits -- helm install shop ./chart --wait
   sim serve --docker
   sim serve --docker --nodes 3
   sim serve --docker --skip-waits -- docker compose up --wait")]
 pub struct Serve {
     /// A scenario file, the name of a shipped scenario, the dump of a cluster, Kubernetes
-    /// manifests, or a Compose file. Default: an empty cluster of three nodes.
-    scenario: Option<String>,
+    /// manifests, a kustomization, a Kubebuilder project, or a Compose file. Further manifests may
+    /// follow. Default: an empty cluster of three nodes.
+    scenario: Vec<String>,
+    /// Serve only an API server, as envtest does: no controllers, no scheduler and no nodes.
+    /// COMMAND also gets USE_EXISTING_CLUSTER=true, so that envtest uses this server.
+    #[arg(long, conflicts_with_all = ["docker", "nodes", "node_size", "cluster", "lose", "without"])]
+    api_only: bool,
     /// Serve the Engine API of a Docker host on a Unix socket. Without a scenario, the host has no
     /// containers, and only the image busybox:latest. With --nodes, it shares its registries with a
     /// cluster.
@@ -101,6 +110,8 @@ pub struct Serve {
     #[arg(long)]
     force: bool,
     #[command(flatten)]
+    operator: OperatorOptions,
+    #[command(flatten)]
     plain: PlainOptions,
     #[command(flatten)]
     compose: Selection,
@@ -113,7 +124,8 @@ impl Serve {
 
     fn serve(&self) -> Result<Outcome, Outcome> {
         self.output.check()?;
-        let loaded = self.load().map_err(|errors| print_errors(&errors))?;
+        let inputs = Inputs::read(&self.scenario, self.plain.is_recursive())?;
+        let loaded = self.load(&inputs).map_err(|errors| print_errors(&errors))?;
         super::run::check_memory(&loaded.plan, self.force)?;
         let default = || Path::new("output").join(format!("{}-serve", loaded.plan.name));
         let folder = self.out.clone().unwrap_or_else(default);
@@ -135,6 +147,7 @@ impl Serve {
             folder: folder.clone(),
             command: self.command.clone(),
             opens_page: self.open,
+            private_folder: None,
             checks: engine::Options { check_full: self.check == "full", ..Default::default() },
         };
         let Ended { record, earlier_failures, scenario, status, unsaved, credentials } =
@@ -168,10 +181,16 @@ impl Serve {
     }
 
     /// The scenario to serve. Prints its warnings.
-    fn load(&self) -> Result<Loaded, Vec<InputError>> {
-        let mut sets = self.set.clone();
+    fn load(&self, inputs: &Inputs) -> Result<Loaded, Vec<InputError>> {
+        let mut sets = Vec::new();
+        if self.api_only {
+            sets.extend(["served.apiOnly=true", "cluster.nodes=[]"].map(str::to_owned));
+            // Plain manifests imply that their pods become ready.
+            sets.extend((!inputs.has_scenario()).then(|| "expectations=[]".to_owned()));
+        }
+        sets.extend_from_slice(&self.set);
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let loaded = self.load_input(&sets)?;
+        let loaded = self.operator.for_serving(inputs).apply(self.load_input(inputs, &sets)?)?;
         let opened = served::open(&loaded, &self.without, clustersim_serve::time_of_day())?;
         for warning in clustersim_scenario::warnings::lines(&loaded, false).iter().filter(|_| !self.quiet) {
             eprintln!("warning: {warning}");
@@ -179,11 +198,14 @@ impl Serve {
         Ok(opened)
     }
 
-    fn load_input(&self, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
-        let (named, compose) = (self.scenario.as_deref(), ComposeOptions::from(self.compose.clone()));
+    fn load_input(&self, inputs: &Inputs, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
+        let (named, compose) = (inputs.main.as_deref(), ComposeOptions::from(self.compose.clone()));
+        let options = InputOptions { files: inputs.files.clone(), ..self.plain.with_controllers() };
         let wrong = |option: &str, message: &str| vec![InputError::new(option, None, "", message.to_owned())];
         let project = compose.find(named);
-        if let Some(option) = self.plain.given().next()
+        let for_clusters =
+            self.plain.given().next().or(self.operator.given()).or(self.api_only.then_some("--api-only"));
+        if let Some(option) = for_clusters.or(inputs.files.first().map(|file| file.shown.as_str()))
             && project.is_some()
         {
             return Err(wrong(option, "is for clusters, and this is a Docker host"));
@@ -193,10 +215,10 @@ impl Serve {
         of_cluster.extend_from_slice(sets);
         let loaded = match (project, named) {
             (Some(project), _) => return project.load(sets, &shell_variable),
-            (None, None) if self.docker && self.plain.given().next().is_none() => {
+            (None, None) if self.docker && for_clusters.is_none() => {
                 clustersim_scenario::load(&served::empty_host(), sets)?
             }
-            (None, _) => self.plain.with_controllers().load_cluster(named, &of_cluster)?,
+            (None, _) => options.clone().load_cluster(named, &of_cluster)?,
         };
         compose.unused().map_err(|message| wrong("scenario", &message))?;
         if self.docker && loaded.plan.docker.is_none() {
@@ -206,10 +228,7 @@ impl Serve {
                     &format!("\"{}\" has no Docker host (--set docker={{}} adds one)", loaded.plan.name),
                 ));
             }
-            return self
-                .plain
-                .with_controllers()
-                .load_cluster(named, &[&of_cluster[..], &["docker={}".to_owned()]].concat());
+            return options.load_cluster(named, &[&of_cluster[..], &["docker={}".to_owned()]].concat());
         }
         Ok(loaded)
     }

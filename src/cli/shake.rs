@@ -10,16 +10,19 @@ use clap::Args;
 use clustersim_base::Duration;
 use clustersim_base::text::quoted;
 use clustersim_report::folder::Reserved;
+use clustersim_scenario::InputError;
 use clustersim_scenario::secrets::plain_credentials;
 use clustersim_scenario::units::format_duration;
-use clustersim_scenario::{InputError, plain};
-use clustersim_serve::shake::{self, FaultPattern, Ignored, Pool, Report, Script, Setback, Settings, Stop, Verdict};
-use clustersim_simulation::input::Input;
+use clustersim_serve::shake::{
+    self, FaultPattern, Ignored, News, Pool, Report, Script, Setback, Settings, Stop, Verdict,
+};
+use clustersim_simulation::input::{Input, InputOptions};
 use indicatif::ProgressBar;
 
 use super::errors::print_errors;
 use super::input::kinds::{CLUSTERS, explained};
 use super::interrupt::{self, watched};
+use super::operator::{Inputs, OperatorOptions};
 use super::plain::PlainOptions;
 use super::terminal::{print_json, print_out};
 use super::{Outcome, lacking};
@@ -29,26 +32,31 @@ const PATIENCE: Duration = Duration::from_secs(150);
 /// Find the bugs of your controller: kill it, drop its responses and stall its watches.
 ///
 /// Runs COMMAND with KUBECONFIG set, against many simulated clusters. Learns from undisturbed runs,
-/// tries each fault at each request, takes the steps while the controller is down, and reports the
-/// runs that end in another state. A scenario that has faults of the kind `client` is run with only
-/// those. Each bug is printed and saved when it is confirmed, so Ctrl-C loses none.
+/// tries each fault at each request, takes the steps while the controller is down, deletes and
+/// edits its objects, and reports the runs that end in another state. The controller's webhooks are
+/// called. A scenario that has faults of the kind `client` is run with only those. Each bug is
+/// printed and saved when it is confirmed, so Ctrl-C loses none.
 #[derive(Args)]
 #[command(after_help = "\
 Faults: downtime, kill, lostAnswer, staleRestart, conflict, lateEvents, expiredWatch, cutWatch, internalError, \
-tooManyRequests.
+tooManyRequests, deletedObject, editedObject.
 
 Exit status: 0 no bug found; 1 bugs; 2 the input or the command line is wrong; 3 the environment lacks something; \
-4 unsure, as when the controller does not start, or the time limit ends a search without a bug.
+4 unsure, as when the controller does not start or keeps failing, a webhook is left out, or the time limit ends a \
+search without a bug.
 
 Examples:
   sim shake manifests/ -- kopf run --all-namespaces operator.py
+  sim shake config/default config/samples -- bin/manager
   sim shake test.yaml --patience 20s --junit shake.xml -- bin/manager
   sim shake test.yaml --time-limit 10m --only downtime,kill:secrets -- bin/manager
   sim shake output/test-shake/1.yaml -- bin/manager")]
 pub struct Shake {
     /// A scenario: its workload is the set-up, and its steps are the test. Or Kubernetes manifests:
-    /// their custom objects are applied, and then deleted.
-    scenario: String,
+    /// their custom objects are applied, and then deleted. Manifests may be several files, folders,
+    /// kustomizations or a Kubebuilder project. Beside a scenario, they are further set-up.
+    #[arg(required = true)]
+    scenario: Vec<String>,
     /// The controller. It must stay in the foreground.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<OsString>,
@@ -94,6 +102,8 @@ pub struct Shake {
     /// Print only the result: no progress bar, no warnings, and no bugs before the end.
     #[arg(long, short)]
     quiet: bool,
+    #[command(flatten)]
+    operator: OperatorOptions,
 }
 
 /// One run of `sim shake`.
@@ -123,7 +133,9 @@ impl Shake {
     }
 
     fn shake(&self) -> Result<Outcome, Outcome> {
-        let script = self.load().map_err(|errors| print_errors(&explained(&self.scenario, CLUSTERS, errors)))?;
+        let inputs = Inputs::read(&self.scenario, false)?;
+        let named = inputs.main.as_deref().unwrap_or_default();
+        let script = self.load(named, &inputs).map_err(|errors| print_errors(&explained(named, CLUSTERS, errors)))?;
         let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{}-shake", script.name())));
         super::files::refuse_input("--junit", self.junit.as_deref())?;
         let reserved = Reserved::new(&folder, &shake::output_files(&folder)).map_err(lacking)?;
@@ -167,7 +179,7 @@ impl Shake {
         reserved: Reserved,
         bar: Option<&ProgressBar>,
     ) -> Result<Searched, Outcome> {
-        let result = shake::shake(script, pool, &|report, position| self.announce(report, position, folder, bar));
+        let result = shake::shake(script, pool, &|report, news| self.announce(report, news, folder, bar));
         if let Some(bar) = bar {
             bar.finish_and_clear();
         }
@@ -183,9 +195,14 @@ impl Shake {
         Ok(Searched { text: report.text(folder, &|file| self.command_line(file)), report, saved })
     }
 
-    /// Saves and prints a bug while the search goes on.
-    fn announce(&self, report: &mut Report, position: usize, folder: &Path, bar: Option<&ProgressBar>) {
-        let mut text = format!("found: {}", report.finding_text(position, folder, &|file| self.command_line(file)));
+    /// Saves and prints a result while the search goes on.
+    fn announce(&self, report: &mut Report, news: News, folder: &Path, bar: Option<&ProgressBar>) {
+        let mut text = match news {
+            News::UndisturbedRun => report.undisturbed_text(folder) + &report.doubts_text(),
+            News::Bug(position) => {
+                format!("found: {}", report.finding_text(position, folder, &|file| self.command_line(file)))
+            }
+        };
         if let Err(error) = report.save(folder) {
             text += &format!("warning: {error}\n");
         }
@@ -208,19 +225,20 @@ impl Shake {
         Ok(())
     }
 
-    fn load(&self) -> Result<Script, Vec<InputError>> {
+    fn load(&self, named: &str, inputs: &Inputs) -> Result<Script, Vec<InputError>> {
         // In a served scenario, steps and expectations may name what the controller creates.
-        let mut sets = vec!["served.stepwise=false".to_owned()];
+        let mut sets = vec!["served.stepwise=true".to_owned()];
         sets.extend_from_slice(&self.set);
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let loaded = Input::without_compose(&self.scenario, PlainOptions::default().with_controllers()).load(&sets)?;
+        let options = InputOptions { files: inputs.files.clone(), ..PlainOptions::default().with_controllers() };
+        let loaded = self.operator.for_shaking(inputs).apply(Input::without_compose(named, options).load(&sets)?)?;
         if !self.quiet {
             for warning in loaded.warnings.iter().filter(|it| it.concern == clustersim_manifest::Concern::Mistake) {
                 eprintln!("warning: {warning}");
             }
         }
         super::files::warn_of_credentials("the files of findings", plain_credentials(&loaded.resolved));
-        let read = if plain::names_manifests(&self.scenario) { Script::of_manifests } else { Script::of_scenario };
+        let read = if inputs.has_scenario() { Script::of_scenario } else { Script::of_manifests };
         read(&loaded, &self.without)
     }
 

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
 
 use clustersim_base::SortedMap;
 use clustersim_manifest::{Node, Pruned, parse_manifests, parse_path};
@@ -15,6 +16,7 @@ use super::kustomization::Kustomization;
 use super::overrides::Overrides;
 use super::reach::{Reach, ksops_files, local_chart};
 use super::render::{OR_RENDER, Problem, Renderer, output};
+use super::{Failure, no_cluster};
 
 const ORIGIN: &str = "metadata.annotations[\"config.kubernetes.io/origin\"]";
 /// The file that takes the place of `helmCharts`.
@@ -26,6 +28,33 @@ pub enum Loading {
     InFolder,
     /// As with Flux.
     InRepository,
+}
+
+/// Runs kustomize, or else kubectl.
+fn run(
+    [mut kustomize, mut kubectl]: [Command; 2],
+    folder: &Path,
+    loading: Loading,
+    hint: &str,
+) -> Result<Output, Failure> {
+    let flag = (loading == Loading::InRepository).then_some("--load-restrictor=LoadRestrictionsNone");
+    output(kustomize.arg("build").arg(folder).args(flag), hint)
+        .or_else(|_| output(kubectl.arg("kustomize").arg(folder).args(flag), hint))
+}
+
+/// The manifests of a kustomization of the user's own, as `make deploy` would apply them.
+pub fn build_own(folder: &str) -> Result<Vec<u8>, Failure> {
+    let temporary = tempfile::tempdir().map_err(|error| Failure::Lacking(error.to_string()))?;
+    let programs =
+        [no_cluster::command("kustomize", temporary.path())?, no_cluster::command("kubectl", temporary.path())?];
+    let hint = format!("{folder} is a kustomization, so it needs kustomize or kubectl");
+    let output = run(programs, &Path::new(".").join(folder), Loading::InFolder, &hint)?;
+    if output.status.success() {
+        return Ok(output.stdout);
+    }
+    let complaints = String::from_utf8_lossy(&output.stderr);
+    let why = complaints.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
+    Err(super::wrong(folder, format!("Kustomize can't build it: {why:.600}")).into())
 }
 
 impl Renderer<'_> {
@@ -63,11 +92,7 @@ impl Renderer<'_> {
     /// Messages name `path`.
     fn build(&self, path: &Path, folder: &Path, loading: Loading) -> Result<Input, Problem> {
         let hint = format!("{} needs kustomize or kubectl: install one of them, {OR_RENDER}", self.shown(path));
-        let flag = (loading == Loading::InRepository).then_some("--load-restrictor=LoadRestrictionsNone");
-        let output = match output(self.program("kustomize")?.arg("build").arg(folder).args(flag), &hint) {
-            Ok(output) => output,
-            Err(_) => output(self.program("kubectl")?.arg("kustomize").arg(folder).args(flag), &hint)?,
-        };
+        let output = run([self.program("kustomize")?, self.program("kubectl")?], folder, loading, &hint)?;
         self.parse(path, &self.printed("kustomize", path, output)?, &|_| path.into())
     }
 

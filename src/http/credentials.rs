@@ -58,8 +58,7 @@ impl Credentials {
 
     /// The certificate that clients must trust, in PEM.
     pub fn authority(&self) -> String {
-        let lines: String = self.authority.chunks(48).map(|line| BASE64_STANDARD.encode(line) + "\n").collect();
-        format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
+        pem("CERTIFICATE", &self.authority)
     }
 
     /// `namespace` may be empty.
@@ -88,6 +87,33 @@ users:
 "
         )
     }
+}
+
+/// The certificate with which a program on this machine serves its webhooks. The server knows it,
+/// so it needs no authority.
+pub struct WebhookCertificate {
+    pub der: Vec<u8>,
+    /// The texts of `tls.crt` and `tls.key`.
+    pub certificate: String,
+    pub key: String,
+}
+
+impl WebhookCertificate {
+    pub fn new() -> io::Result<WebhookCertificate> {
+        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(io::Error::other)?;
+        let signed = parameters("clustersim webhook", &["127.0.0.1", "localhost"]).and_then(|it| it.self_signed(&key));
+        let der = signed.map_err(io::Error::other)?.der().to_vec();
+        Ok(WebhookCertificate {
+            certificate: pem("CERTIFICATE", &der),
+            key: pem("PRIVATE KEY", &key.serialize_der()),
+            der,
+        })
+    }
+}
+
+fn pem(label: &str, der: &[u8]) -> String {
+    let lines: String = der.chunks(48).map(|line| BASE64_STANDARD.encode(line) + "\n").collect();
+    format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
 }
 
 #[allow(deprecated, reason = "it lacks post-quantum key exchange, but this traffic never leaves the machine")]

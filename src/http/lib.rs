@@ -18,7 +18,7 @@ pub mod socket;
 pub mod spdy;
 
 pub use client::{Answer, Client, Lines};
-pub use credentials::Credentials;
+pub use credentials::{Credentials, WebhookCertificate};
 pub use failure::{Failure, texts};
 pub use listener::{Handler, Limits, Listener, MAX_BODY, PAGE_PATH};
 pub use request::{Bearer, Query, Request};

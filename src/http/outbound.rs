@@ -28,8 +28,19 @@ use super::race;
 const ANSWER_MAX: usize = 64 << 20;
 const UNKNOWN_AUTHORITY: &str = "tls: failed to verify certificate: x509: certificate signed by unknown authority";
 
-/// Returns the body of a successful answer. `ca_bundle` is PEM in Base64.
-pub async fn post(url: &LoopbackUrl, ca_bundle: &str, seconds: u64, body: String) -> Result<Bytes, String> {
+/// The certificates that a webhook may show.
+#[derive(Clone, Copy, Default)]
+pub struct Trust<'a> {
+    /// Their authorities: PEM in Base64.
+    pub ca_bundle: &'a str,
+    /// The DNS name that they must have. Default: the host of the URL.
+    pub name: Option<&'a str>,
+    /// One that this server has given to the webhook, in DER. It passes without further checks.
+    pub provided: Option<&'a [u8]>,
+}
+
+/// Returns the body of a successful answer.
+pub async fn post(url: &LoopbackUrl, trust: Trust<'_>, seconds: u64, body: String) -> Result<Bytes, String> {
     let (host, path) = url.parts();
     let target = format!("/{}?timeout={seconds}s", cleaned(path));
     let exchange = async {
@@ -37,9 +48,14 @@ pub async fn post(url: &LoopbackUrl, ca_bundle: &str, seconds: u64, body: String
         let request = request.header(CONTENT_TYPE, "application/json").header(ACCEPT, "application/json, */*");
         let request = request.body(Full::<Bytes>::from(body)).map_err(|error| error.to_string())?;
         let socket = connect(url).await?;
-        let name = url.ip().map_or_else(|| ServerName::try_from("localhost"), |ip| Ok(ip.into()));
-        let name = name.map_err(|error| error.to_string())?;
-        let stream = connector(ca_bundle)?.connect(name, socket).await.map_err(|error| of_tls(&error, host))?;
+        let name = match (trust.name, url.ip()) {
+            (None, Some(ip)) => ip.into(),
+            (name, _) => {
+                ServerName::try_from(name.unwrap_or("localhost").to_owned()).map_err(|error| error.to_string())?
+            }
+        };
+        let stream = connector(trust)?.connect(name, socket).await;
+        let stream = stream.map_err(|error| of_tls(&error, trust.name.unwrap_or(host)))?;
         let (mut sender, driver) = handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
         let answer = async {
             let (head, body) = sender.send_request(request).await.map_err(|error| error.to_string())?.into_parts();
@@ -98,16 +114,18 @@ async fn connect(url: &LoopbackUrl) -> Result<TcpStream, String> {
     Err(first_error.unwrap_or_default())
 }
 
-fn connector(ca_bundle: &str) -> Result<TlsConnector, String> {
-    let trusted: Vec<_> = CertificateDer::pem_slice_iter(&from_base64(ca_bundle)).filter_map(Result::ok).collect();
+fn connector(trust: Trust) -> Result<TlsConnector, String> {
+    let trusted: Vec<_> =
+        CertificateDer::pem_slice_iter(&from_base64(trust.ca_bundle)).filter_map(Result::ok).collect();
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(trusted.iter().cloned());
+    let provided = trust.provided.map(|der| CertificateDer::from(der.to_vec()));
+    roots.add_parsable_certificates(trusted.iter().chain(&provided).cloned());
     let usual = WebPkiServerVerifier::builder_with_provider(roots.into(), provider()).build();
     let usual = usual.map_err(|_| format!("{UNKNOWN_AUTHORITY} (the caBundle has no certificate)"))?;
     let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| error.to_string())?.dangerous();
     let mut config =
-        builder.with_custom_certificate_verifier(Arc::new(Verifier { usual, trusted })).with_no_client_auth();
+        builder.with_custom_certificate_verifier(Arc::new(Verifier { usual, trusted, provided })).with_no_client_auth();
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(config).into())
 }
@@ -135,6 +153,7 @@ fn of_tls(error: &io::Error, host: &str) -> String {
 struct Verifier {
     usual: Arc<WebPkiServerVerifier>,
     trusted: Vec<CertificateDer<'static>>,
+    provided: Option<CertificateDer<'static>>,
 }
 
 impl ServerCertVerifier for Verifier {
@@ -146,6 +165,9 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        if self.provided.as_deref() == Some(own) {
+            return Ok(ServerCertVerified::assertion());
+        }
         match self.usual.verify_server_cert(own, intermediates, name, ocsp, now) {
             // The dates are checked before these.
             Err(Error::InvalidCertificate(CertificateError::Other(_) | CertificateError::UnknownIssuer))

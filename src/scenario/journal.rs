@@ -21,7 +21,7 @@ use serde_json::Value;
 /// The name of the journal in the folder of a served run.
 pub const FILE: &str = "journal.jsonl";
 /// `rules` must grow whenever the same inputs give a served cluster other revisions or times.
-pub const HEADER: &str = r#"{"format":2,"rules":6}"#;
+pub const HEADER: &str = r#"{"format":2,"rules":7}"#;
 /// Begins a line in which confidential values are replaced.
 pub const MASKED: &str = r#"{"masked":true,"#;
 

@@ -41,6 +41,8 @@ pub mod memory;
 #[doc(hidden)]
 pub mod node_selection;
 #[doc(hidden)]
+pub mod operator;
+#[doc(hidden)]
 pub mod plain;
 mod plain_trace;
 #[doc(hidden)]

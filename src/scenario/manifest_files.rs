@@ -37,6 +37,13 @@ impl ManifestFile {
         Ok(ManifestFile { name: name.to_owned(), warnings, ..ManifestFile::of(shown, documents) })
     }
 
+    /// A file or folder that the command line names. No path begins like its name, so it hides no
+    /// file beside a scenario.
+    pub fn given(shown: &str, bytes: &[u8]) -> Result<ManifestFile, InputError> {
+        let file = ManifestFile::parse(&format!("\0{shown}"), shown.to_owned(), bytes)?;
+        Ok(ManifestFile { strictness: Strictness::Refuse, ..file })
+    }
+
     /// Documents to which no scenario refers by a name.
     pub(crate) fn of(shown: String, documents: Vec<Node>) -> ManifestFile {
         let strictness = Strictness::LeaveOut;
@@ -112,14 +119,9 @@ pub fn standard_input() -> Result<&'static [u8], InputError> {
 /// subfolders are read only if `recursive`. [`super::load_with`] loads a scenario that refers to
 /// the results.
 pub fn read(named: &str, recursive: bool) -> Result<Vec<ManifestFile>, Vec<InputError>> {
-    // No path begins with this, so the name hides no file beside a scenario.
-    let parse = |shown: &str, bytes: &[u8]| {
-        ManifestFile::parse(&format!("\0{shown}"), shown.to_owned(), bytes)
-            .map(|file| ManifestFile { strictness: Strictness::Refuse, ..file })
-    };
     let from_disk = |path: &PathBuf| {
         let shown = path.display().to_string();
-        let file = parse(&shown, &peek_file(&shown, path)?)?;
+        let file = ManifestFile::given(&shown, &peek_file(&shown, path)?)?;
         if path == Path::new(named) || file.documents.iter().any(super::is_manifest) {
             clustersim_manifest::inputs::note(path);
         }
@@ -127,7 +129,7 @@ pub fn read(named: &str, recursive: bool) -> Result<Vec<ManifestFile>, Vec<Input
     };
     let is_folder = Path::new(named).is_dir();
     let results = match named {
-        "-" => vec![standard_input().and_then(|bytes| parse(STANDARD_INPUT, bytes))],
+        "-" => vec![standard_input().and_then(|bytes| ManifestFile::given(STANDARD_INPUT, bytes))],
         _ if is_folder => {
             in_folder(Path::new(named), recursive).map_err(|error| vec![error])?.iter().map(from_disk).collect()
         }

@@ -98,7 +98,11 @@ pub fn release_in(sets: &[String]) -> Option<KubernetesVersion> {
 impl Plain<'_> {
     /// Loads the scenario. `sets` change it as in [`super::load`].
     pub fn load(&self, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
-        let mut files = manifest_files::read(self.named, self.recursive)?;
+        self.load_read(manifest_files::read(self.named, self.recursive)?, sets)
+    }
+
+    /// Like [`Plain::load`], for manifests that have been read.
+    pub fn load_read(&self, mut files: Vec<ManifestFile>, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
         let cluster = std::cell::LazyCell::new(|| self.cluster().ok().flatten());
         let namespace = self.namespace.unwrap_or("default");
         self.kinds.add_stand_ins(&mut Vec::from_iter(&mut files), Vec::new(), &|_, stand_in| {
@@ -279,6 +283,25 @@ pub fn load_losing(
     let sets = [sets, &[format!("faults={}", scenario["faults"])]].concat();
     let of_option = |error| InputError { file: "--lose".to_owned(), place: None, path: String::new(), ..error };
     load_with_kinds(source, &sets, kinds).map_err(|errors| errors.into_iter().map(of_option).collect())
+}
+
+/// Loads a scenario whose workload begins with further manifests.
+pub fn load_with_set_up(
+    source: &Source,
+    sets: &[String],
+    files: Vec<ManifestFile>,
+    kinds: &CustomKinds,
+) -> Result<Loaded, Vec<InputError>> {
+    let mut files = namespaces_first(files);
+    remove_repeated(&mut files, &mut Vec::new());
+    files.retain(|file| !file.documents.is_empty());
+    let mut entries = missing_namespaces(&files, None, &mut Vec::new());
+    entries.extend(files.iter().map(|file| json!({ "file": file.name })));
+    let documents = clustersim_manifest::parse(&source.file, &source.text, Syntax::of(&source.file, &source.text));
+    if let Some(Value::Array(own)) = documents.iter().flatten().find_map(|it| it.get("workload")).map(Node::to_json) {
+        entries.extend(own);
+    }
+    load_with(source, &[&[format!("workload={}", Value::from(entries))], sets].concat(), &files, kinds)
 }
 
 /// The file name of the scenario, which no user sees.

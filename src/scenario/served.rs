@@ -39,6 +39,9 @@ pub fn open(loaded: &Loaded, without: &[String], now: Time) -> Result<Loaded, Ve
     if let Some(docker) = plan.docker.as_ref().filter(|docker| docker.host.managed.is_none()) {
         scenario["docker"]["images"] = json!({ "list": preloaded(docker) });
     }
+    if has_cluster && plan.served.as_ref().is_some_and(|served| !served.is_stepwise) {
+        crate::operator::defer_reviewed_objects(&mut scenario, plan);
+    }
     let mut off = scenario["served"]["without"].as_array().cloned().unwrap_or_default();
     off.extend(without.iter().map(|name| json!(name)));
     scenario["served"]["without"] = off.into();
@@ -112,7 +115,7 @@ fn parsed(resolved: &str) -> Value {
 }
 
 /// Loads a valid scenario after a change. Errors are attributed to `changed_by`.
-fn load(scenario: &Value, changed_by: &str) -> Result<Loaded, Vec<InputError>> {
+pub(crate) fn load(scenario: &Value, changed_by: &str) -> Result<Loaded, Vec<InputError>> {
     let source = Source { file: "served.json".to_owned(), text: scenario.to_string().into(), folder: None };
     let of_change = |error: InputError| {
         let path = if error.path.starts_with("served") { String::new() } else { error.path };

@@ -13,6 +13,7 @@
 //! `exec` runs the simulated shell in containers. `server` starts and ends it all.
 //!
 //! `tokens` knows the tokens of ServiceAccounts, and `webhooks` calls the webhooks of clients.
+//! `operator` gives the command its certificate and its account.
 //!
 //! `docker` has the sockets of Docker hosts. It shares all but the routes with clusters.
 //!
@@ -59,6 +60,7 @@ mod link;
 pub mod logs;
 pub mod metrics;
 pub mod openapi;
+mod operator;
 mod page;
 pub mod selectors;
 mod server;

@@ -3,7 +3,7 @@
 //! A [`Link`] only queues inputs and wakes the clock. The simulation itself runs in
 //! [`Session::turn`], so a handler that is dropped leaves nothing half done.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::rc::Rc;
@@ -44,14 +44,16 @@ pub(crate) struct Shared<R: Simulation> {
     pub failed_attaches: RefCell<crate::exec::FailedAttaches>,
     /// The certificate that clients find in `kube-root-ca.crt`.
     pub authority: RefCell<String>,
+    /// The certificate that the webhooks on this machine have got, in DER.
+    pub webhook_certificate: OnceCell<Vec<u8>>,
 }
 
 impl<R: Simulation> Link<R> {
     pub(crate) fn new(session: Session<R>) -> Link<R> {
         let [bell, end_request] = [(); 2].map(|()| Notify::new());
         let session = RefCell::new(session);
-        let (logs, failed_attaches, authority) = Default::default();
-        Link(Rc::new(Shared { session, bell, end_request, logs, failed_attaches, authority }))
+        let (logs, failed_attaches, authority, webhook_certificate) = Default::default();
+        Link(Rc::new(Shared { session, bell, end_request, logs, failed_attaches, authority, webhook_certificate }))
     }
 
     /// Reads the state of the run. `read` must not use the link.

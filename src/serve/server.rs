@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
-use clustersim_apiserver::webhooks::outside::Registered;
 use clustersim_base::SortedSet;
 use clustersim_report::folder;
 use clustersim_scenario::secrets::Masks;
@@ -29,6 +28,7 @@ use crate::control;
 use crate::http::Listener;
 use crate::journal::Journal;
 use crate::link::Link;
+use crate::operator::OperatorFiles;
 use crate::session::{Entrance, Session, Simulation};
 
 /// How a scenario is served.
@@ -42,6 +42,8 @@ pub struct Options {
     pub command: Vec<OsString>,
     /// Whether to write a file that leads a browser to the page.
     pub opens_page: bool,
+    /// A folder that only this process and its command see. It also gets the webhooks' certificate.
+    pub private_folder: Option<PathBuf>,
     pub checks: clustersim_simulator::engine::Options,
 }
 
@@ -131,19 +133,28 @@ pub(crate) fn serve_as<R: Simulation>(
     // With this file, even the run of a killed server can be repeated.
     folder::write_bytes(folder, clustersim_report::SCENARIO_FILE, scenario.as_bytes()).map_err(io::Error::other)?;
     let journal = Journal::create(folder, masks).map_err(cannot_write)?;
-    for warning in loaded.plan.manifests().flat_map(|object| Registered::default().warnings(object)) {
+    let registered = loaded.plan.local_webhooks();
+    for warning in loaded.plan.manifests().flat_map(|object| registered.warnings(object)) {
         notify(Notice::Warning(&warning));
     }
     let mut session = Session::<R>::new(loaded, options.checks, options.pace, journal, &listener);
     session.has_command = !options.command.is_empty();
     session.saved_scenario.clone_from(&scenario);
+    let operator = session.run.cluster().map(|run| OperatorFiles::new(run, &listener, options));
+    let operator = operator.transpose()?.unwrap_or_default();
     let (link, status) = (Link::new(session), Rc::new(Cell::new(None)));
+    if let Some(certificate) = &operator.certificate {
+        link.0.webhook_certificate.get_or_init(|| certificate.clone());
+    }
     LocalSet::new().block_on(&runtime, async {
         let remote = Remote::default();
         end_on_request(&link, &remote)?;
         let page = listener.page_url();
-        let Entrance { address, variables, files } = R::open(&link, listener, folder)?;
+        let Entrance { address, mut variables, files } = R::open(&link, listener, folder)?;
+        variables.extend_from_slice(&operator.variables);
+        operator.notes.iter().for_each(|note| notify(Notice::Note(note)));
         notify(Notice::Ready { variables: &variables, url: &address, page: &page });
+        variables.extend_from_slice(&operator.of_command);
         let redirect = format!(r#"<!doctype html><meta http-equiv="refresh" content="0;url={page}">"#);
         let opener = options.opens_page.then(|| PrivateFile::write(folder.join(OPENER_FILE), &redirect)).transpose()?;
         opener.iter().for_each(|file| notify(Notice::Open(&file.0)));

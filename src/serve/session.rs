@@ -3,7 +3,7 @@
 //!
 //! Invariant: every input reaches the simulation through [`Session::feed`], which records it.
 
-mod calls;
+pub(crate) mod calls;
 mod cluster;
 pub(crate) mod drains;
 mod needed;
@@ -138,6 +138,12 @@ impl<R: Simulation> Session<R> {
     pub fn inject(&mut self, written: Value) -> Result<Range<usize>, Failure> {
         if written["client"]["meets"] == "downtime" {
             return Err(Failure::new(422, "Invalid", "only sim shake keeps a client down; use \"kill\"".to_owned()));
+        } else if written["client"]["object"].is_object() {
+            return Err(Failure::new(
+                422,
+                "Invalid",
+                "only sim shake changes the objects of a controller; use kubectl",
+            ));
         }
         let entry = Entry::Fault { workloads: self.run.named_in(&written), written };
         let faults = clustersim_scenario::served::faults(&self.scenario, self.elapsed(), &entry)

@@ -18,6 +18,8 @@ pub const SECRET: Kind = Kind::of_data("Secret");
 const OF_SECRETS: &str = "kubernetes/serviceaccount";
 /// The claim with the objects that a token needs, each under the name of its kind.
 const PRIVATE: &str = "kubernetes.io";
+/// The longest life of a token (upstream `apis/authentication`).
+pub const MAX_TOKEN_SECONDS: i64 = 1 << 32;
 /// How long a token outlives the deletion time of such an object.
 const LEEWAY: Duration = Duration::from_secs(60);
 
@@ -38,6 +40,11 @@ pub fn claims(objects: &[&Object], audiences: &Value, now: Time, seconds: i64) -
         "jti": random_uid(),
         PRIVATE: private,
     })
+}
+
+/// The claims of a token that lasts as long as its account, since the clock may jump.
+pub fn lasting_claims(account: &Object, now: Time) -> Value {
+    claims(&[account], &json!([ISSUER]), now, MAX_TOKEN_SECONDS)
 }
 
 pub fn claims_of_secret(account: &Meta, secret: &str) -> Value {

@@ -1,4 +1,4 @@
-//! Calls the webhooks that clients have registered: for the writes of the simulated API servers,
+//! Calls the webhooks on this machine: for the writes of the simulated API servers,
 //! and to convert the objects in answers. Virtual time waits meanwhile.
 //!
 //! Only the replies to API servers are in the journal. A conversion for an answer doesn't change
@@ -7,7 +7,7 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use clustersim_apiserver::Resource;
-use clustersim_apiserver::webhooks::outside::{Converter, OpenCall, Question, Reply, Topic};
+use clustersim_apiserver::webhooks::outside::{Converter, Destination, OpenCall, Question, Reply, Topic};
 use clustersim_base::Revision;
 use clustersim_objects::Stored;
 use clustersim_objects::intake::paths::{put, take};
@@ -16,13 +16,14 @@ use clustersim_protocol::wire::ApiError;
 use clustersim_scenario::journal::Entry;
 use serde_json::Value;
 
+use crate::Link;
 use crate::api::decode;
-use crate::http::{outbound, random_uid};
-use crate::{Link, Versions};
+use crate::http::outbound::{self, Trust};
+use crate::http::random_uid;
 
 /// Makes the call of an API server, and passes the reply to the run.
 pub async fn perform(link: Link, epoch: u64, OpenCall { id, question, .. }: OpenCall) {
-    let reply = ask(&question, link.versions()).await;
+    let reply = ask(&question, &link).await;
     let resource = question.review.at("request.resource");
     let is_secret = resource["group"] == "" && resource["resource"] == "secrets";
     link.change(|session| {
@@ -35,6 +36,12 @@ pub async fn perform(link: Link, epoch: u64, OpenCall { id, question, .. }: Open
 
 /// Gives objects the version of a resource, if its definition has a webhook for that.
 pub async fn convert(link: &Link, resource: &Resource, items: &mut [Stored]) -> Result<(), ApiError> {
+    if resource.custom.is_none() {
+        return Ok(());
+    }
+    for stored in items.iter() {
+        resource.check_readable(&stored.object)?;
+    }
     let Some(converter) = link.inspect(|run| Converter::of(resource, &run.engine.actors.registered)) else {
         return Ok(());
     };
@@ -45,7 +52,7 @@ pub async fn convert(link: &Link, resource: &Resource, items: &mut [Stored]) -> 
     }
     let documents = items.iter().map(|stored| converter.document(&stored.object, stored.revision)).collect();
     let (question, _hold) = (converter.question(documents, &resource.api_version), Hold::new(link));
-    let reply = Box::pin(ask(&question, link.versions())).await;
+    let reply = Box::pin(ask(&question, link)).await;
     for (stored, document) in items.into_iter().zip(converter.documents(&question, reply)?) {
         stored.object = Converter::object(&stored.object, document)?;
     }
@@ -68,7 +75,14 @@ impl Drop for Hold<'_> {
     }
 }
 
-async fn ask(question: &Question, versions: Versions) -> Reply {
+async fn ask(question: &Question, link: &Link) -> Reply {
+    let reply = exchange(question, link).await;
+    link.change(|session| session.clients.calls.note(&question.destination.title, &reply));
+    reply
+}
+
+async fn exchange(question: &Question, link: &Link) -> Reply {
+    let versions = link.versions();
     let (mut review, uid) = (question.review.clone(), random_uid());
     review["request"]["uid"] = uid.as_str().into();
     for field in review["request"].as_object_mut().into_iter().flat_map(|request| request.values_mut()) {
@@ -82,7 +96,10 @@ async fn ask(question: &Question, versions: Versions) -> Reply {
         Topic::Conversion => ["", ""],
         Topic::Mutation | Topic::Validation => ["failed to call webhook: ", "received invalid webhook response: "],
     };
-    let body = outbound::post(&question.url, &question.ca_bundle, question.timeout.as_secs(), review.to_string()).await;
+    let Destination { url, service, ca_bundle, .. } = &question.destination;
+    let trust =
+        Trust { ca_bundle, name: service.as_deref(), provided: link.0.webhook_certificate.get().map(Vec::as_slice) };
+    let body = outbound::post(url, trust, question.timeout.as_secs(), review.to_string()).await;
     let answer = body.and_then(|body| decode::json(&body)).map_err(|why| format!("{failed}{why}"))?;
     response_in(answer.document, question, &uid).map_err(|why| format!("{invalid}{why}"))
 }

@@ -295,12 +295,13 @@ def conversions() -> None:
     ask("a deletion", f"DELETE {V2}/a", parts="status")
 
 
-must("POST /api/v1/namespaces", named("shop"))
-until(lambda: send(f"GET {CORE}/serviceaccounts/default")[0] == 200)
-for part in [reviews, denials, mutations, conversions]:
-    print(f"# {part.__name__}")
-    part()
-# envtest's caBundle has the certificate of the server, and not that of its authority.
-BUNDLE = certificate(TLS, is_self_signed=False)
-with registered("validating", hook("allow", allow)):
-    ask("a bundle without the authority", f"POST {MAPS}", named("last"))
+if __name__ == "__main__":
+    must("POST /api/v1/namespaces", named("shop"))
+    until(lambda: send(f"GET {CORE}/serviceaccounts/default")[0] == 200)
+    for part in [reviews, denials, mutations, conversions]:
+        print(f"# {part.__name__}")
+        part()
+    # envtest's caBundle has the certificate of the server, and not that of its authority.
+    BUNDLE = certificate(TLS, is_self_signed=False)
+    with registered("validating", hook("allow", allow)):
+        ask("a bundle without the authority", f"POST {MAPS}", named("last"))

@@ -12,6 +12,7 @@ use clustersim_protocol::wire::container::PodIdentity;
 
 use crate::policies::{POLICY, spec_of};
 use crate::runtime_class::{self, runtime_class_kind, runtime_class_of};
+use crate::webhooks::outside::LocalServices;
 use crate::webhooks::{Access, Match, Matcher, Operation, Request, Subresource, Webhook, WebhookBehaviour};
 use crate::{Refusal, Standard};
 
@@ -28,6 +29,8 @@ pub struct Premises {
     pub behaviours: Vec<WebhookBehaviour>,
     /// The Services of webhooks that are assumed to answer: a dump lacks them or their pods.
     pub assumed_services: SortedSet<Key>,
+    /// The Services whose webhooks run on the machine of `sim serve`.
+    pub local_services: LocalServices,
     /// The namespaces whose labels a dump lacks.
     pub unknown_namespaces: SortedSet<Name>,
     /// The ServiceAccounts and RuntimeClasses that a manifest or a dump has.
@@ -37,6 +40,8 @@ pub struct Premises {
     /// In a served cluster, the only ServiceAccounts that may exist without being stored: those of
     /// the scenario's own pods. A client must create the others.
     pub assumed_accounts: Option<SortedSet<Key>>,
+    /// Whether the admission plugin ServiceAccount is off, as with envtest.
+    pub ignores_accounts: bool,
     pub has_all_runtime_classes: bool,
     /// By namespace and workload.
     pub amendments: SortedMap<(Name, Name), Amendment>,
@@ -161,7 +166,15 @@ impl Premises {
 
     /// The Service of a webhook, unless the webhook is assumed to answer.
     pub fn simulated_service<'w>(&self, webhook: &'w Webhook) -> Option<&'w Key> {
-        webhook.service.as_ref().map(|(key, _)| key).filter(|key| !self.assumed_services.contains(*key))
+        webhook
+            .service
+            .as_ref()
+            .map(|(key, _)| key)
+            .filter(|key| !self.assumed_services.contains(*key) && !self.is_local(webhook))
+    }
+
+    pub fn is_local(&self, webhook: &Webhook) -> bool {
+        webhook.service.as_ref().is_some_and(|(key, _)| self.local_services.port(key.namespace(), key.name()).is_some())
     }
 
     /// Whether the scenario says how a webhook answers.
@@ -203,7 +216,7 @@ impl Premises {
     /// The same, even if no ServiceAccount or RuntimeClass is defined.
     pub(super) fn first_missing(&self, namespace: &str, spec: &PodSpec, find: Lookup) -> Option<(Key, Refusal)> {
         let is_missing = |key: &Key| self.knows_about(key) && find(key).is_none();
-        if let Some(key) = service_account_of(namespace, spec).filter(is_missing) {
+        if let Some(key) = service_account_of(namespace, spec).filter(|key| !self.ignores_accounts && is_missing(key)) {
             let refusal = Refusal::NoServiceAccount { namespace: namespace.into(), name: key.name().into() };
             return Some((key, refusal));
         }

@@ -21,7 +21,7 @@ impl ApiServer {
     /// ServiceAccount says `automountServiceAccountToken: false`. A pod without pull secrets gets
     /// those of the account.
     pub(super) fn apply_service_account(&self, number: u64, object: &mut Arc<Object>) {
-        let is_wanted = self.config.kinds.is_open_since(Edition::Second);
+        let is_wanted = self.config.kinds.is_open_since(Edition::Second) && !self.config.admission.ignores_accounts;
         let Some(pod) = object.as_pod().filter(|pod| is_wanted && !pod.is_mirror()) else { return };
         let (namespace, field) = (&pod.meta.namespace, "automountServiceAccountToken");
         let account = service_account_of(namespace, &pod.spec);

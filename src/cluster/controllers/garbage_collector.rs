@@ -13,8 +13,10 @@
 use clustersim_base::Order;
 use clustersim_base::planted::Bug;
 use clustersim_base::{Map, SortedMap, SortedSet, Time};
+use clustersim_objects::print::look::Look;
 use clustersim_objects::{Definition, Key, Kind, Meta, Object, OwnerReference, ServedKinds, Stored, Uid};
 use clustersim_protocol::client::{Cache, Change};
+use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::api::{DeleteOptions, Propagation, Reason, Verb};
 
 use super::ownership::{release, rewrite};
@@ -30,6 +32,10 @@ pub struct GarbageCollector {
     /// The kinds that the API server serves. A kind stays when its definition is deleted, because
     /// its objects may have left dependents.
     kinds: ServedKinds,
+    /// The API versions that the definition of each custom kind has last served.
+    versions: SortedMap<Kind, Vec<String>>,
+    /// The dependents that name an owner in another namespace, and have no event about that yet.
+    misplaced: SortedMap<Key, OwnerReference>,
     /// The dependents of each owner, by the owner's UID.
     dependents: Map<Uid, SortedSet<Key>>,
     /// For each owner that is deleted in the foreground: the dependents that are not being deleted
@@ -96,7 +102,36 @@ pub fn decide(object: &Meta, owners: &[(Uid, OwnerState)], has_dependents: bool)
 impl GarbageCollector {
     /// `kinds` are the kinds that the API server serves.
     pub fn new(workers: usize, kinds: ServedKinds) -> GarbageCollector {
-        GarbageCollector { workers, kinds, dependents: Map::default(), remaining: Map::default(), started: false }
+        GarbageCollector {
+            workers,
+            kinds,
+            versions: SortedMap::new(),
+            misplaced: SortedMap::new(),
+            dependents: Map::default(),
+            remaining: Map::default(),
+            started: false,
+        }
+    }
+
+    /// Whether a reference names a version that is not served. Its owner can't be read, so the
+    /// dependent stays.
+    fn is_unserved(&self, owner: &OwnerReference, key: &Key) -> bool {
+        self.versions.get(&key.kind()).is_some_and(|served| served.iter().all(|version| *version != *owner.api_version))
+    }
+
+    /// Notes a reference to an object that exists, but not in the namespace of the dependent.
+    fn note_misplaced(&mut self, dependent: &Stored, cache: &Cache, items: &mut Items<Key>) {
+        let meta = dependent.object.meta();
+        for owner in &meta.owner_references {
+            let Some(key) = self.kinds.owner(owner, &meta.namespace).filter(|key| key.kind().namespaced()) else {
+                continue;
+            };
+            let is_owner = |stored: &Stored| stored.object.meta().uid == owner.uid;
+            if !cache.get(&key).is_some_and(is_owner) && cache.list(key.kind()).any(|(_, stored)| is_owner(stored)) {
+                self.misplaced.insert(dependent.key.clone(), owner.clone());
+                items.add(dependent.key.clone());
+            }
+        }
     }
 
     fn index(&mut self, stored: &Stored, key: &Key, present: bool) {
@@ -137,15 +172,22 @@ impl GarbageCollector {
     /// cluster doesn't serve the owner's kind, the owner can't be read and is assumed to exist.
     fn is_solid(&self, cache: &Cache, owner: &OwnerReference, dependent: &Meta) -> bool {
         let Some(key) = owner_key(&self.kinds, owner, &dependent.namespace) else { return true };
-        cache.get(&key).is_some_and(|stored| {
-            let meta = stored.object.meta();
-            meta.uid == owner.uid && !waits_in_foreground(meta)
-        })
+        self.is_unserved(owner, &key)
+            || cache.get(&key).is_some_and(|stored| {
+                let meta = stored.object.meta();
+                meta.uid == owner.uid && !waits_in_foreground(meta)
+            })
     }
 
-    /// Learns the kind of an established definition, and checks the objects with such an owner.
+    /// Learns the kind and versions of a definition, and checks the objects with such an owner.
     fn learn_kind(&mut self, definition: Definition, cache: &Cache, items: &mut Items<Key>) {
-        let Some(kind) = definition.established_kind().filter(|kind| !self.kinds.contains(kind)) else { return };
+        let Some(kind) = definition.established_kind() else { return };
+        let served = definition.versions().iter().filter(|version| version["served"] == true);
+        let served = Vec::from_iter(served.map(|version| format!("{}/{}", kind.group(), version.text("name"))));
+        let old = self.versions.insert(kind, served.clone());
+        if self.kinds.contains(&kind) && old.is_none_or(|old| old == served) {
+            return;
+        }
         self.kinds.define(kind);
         let names_it = |key: &&Key| {
             cache.get(key).is_some_and(|it| it.object.meta().owner_references.iter().any(|it| it.kind == *kind.name()))
@@ -303,6 +345,9 @@ impl Controller for GarbageCollector {
                 }
             }
         }
+        if let Some(new) = change.new.as_ref().filter(|_| !same && self.kinds.is_open()) {
+            self.note_misplaced(new, cache, items);
+        }
         match new {
             None => {
                 let gone = change.object().meta();
@@ -321,7 +366,14 @@ impl Controller for GarbageCollector {
     }
 
     fn reconcile(&mut self, _now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<GcWait> {
+        let misplaced = self.misplaced.remove(key);
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
+        if let Some(OwnerReference { api_version, kind, name, uid, .. }) = misplaced {
+            let namespace = key.namespace();
+            let owner = format!("[{api_version}/{kind}, namespace: {namespace}, name: {name}, uid: {uid}]");
+            let message = format!("ownerRef {owner} does not exist in namespace {namespace:?}");
+            out.event(ObjectEvent::warning(stored, "OwnerRefInvalidNamespace", message));
+        }
         if waits_for_this_controller(&stored.object) {
             return self.deleting_owner(stored, cache, out);
         }
@@ -368,9 +420,10 @@ impl Controller for GarbageCollector {
                 for reference in &meta.owner_references {
                     let found = match owner_key(&kinds, reference, &meta.namespace) {
                         None => OwnerState::Solid,
-                        Some(_) => {
+                        Some(owner) => {
                             number += 1;
                             match (answers.object(number - 1), answers.failed_with(number - 1, Reason::NotFound)) {
+                                _ if self.is_unserved(reference, &owner) => OwnerState::Solid,
                                 (None, false) => return SyncResult::Retry,
                                 (None, true) => OwnerState::Absent,
                                 (Some(owner), _) if owner.object.meta().uid != reference.uid => OwnerState::Absent,

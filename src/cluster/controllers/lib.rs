@@ -16,6 +16,7 @@
 pub mod adapter;
 pub mod autoscaler;
 pub mod cron_job;
+mod custom_scale;
 pub mod daemonset;
 pub mod deployment;
 pub mod disruption;

@@ -1,5 +1,8 @@
 //! The field `served` of a scenario file.
 
+use std::collections::BTreeMap;
+use std::num::NonZeroU16;
+
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -12,6 +15,22 @@ pub struct Served {
     /// `deployment-controller` or its short form `deployment`. Default: all run.
     #[serde(default)]
     pub without: Vec<String>,
+    /// Whether the cluster has only an API server and etcd, as with envtest: no controllers, no
+    /// scheduler and no nodes. Pods then need no ServiceAccount. Default false.
+    #[serde(default)]
+    pub api_only: bool,
+    /// The Services whose webhooks run on this machine, each with its port on 127.0.0.1:
+    /// `{ system/webhook-service: 9443 }`. A name without a namespace stands for any namespace.
+    #[serde(default)]
+    pub webhooks: BTreeMap<String, NonZeroU16>,
+    /// `NAMESPACE/NAME` of the ServiceAccount as which the command of `sim serve` or `sim shake`
+    /// acts. Default: it is the administrator.
+    #[serde(default)]
+    pub service_account: Option<String>,
+    /// A folder below `/tmp` in which the controller of `sim shake` also finds the certificate for
+    /// its webhooks. Only the controller sees the files there.
+    #[serde(default)]
+    pub certificate_folder: Option<String>,
     /// The file in which `sim serve` recorded all requests and faults, relative to the scenario.
     /// The run repeats them, and ends when the recorded run ended.
     #[serde(default)]

@@ -114,7 +114,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         etcd_steps: Vec::new(),
         etcd_clients_recorded: Vec::new(),
         written_out: None,
-        has_other_nodes: false,
+        needs_no_nodes: false,
         is_served: scenario.served.is_some(),
         workloads_of_clients: None,
         docker_hosts: None,
@@ -235,8 +235,8 @@ pub struct Lowering<'a> {
     /// `resolved`, with random faults replaced by those that were drawn; `None` if no fault is
     /// random.
     written_out: Option<Node>,
-    /// Whether a trace or an imported cluster has nodes.
-    has_other_nodes: bool,
+    /// Whether a trace or an imported cluster has nodes, or the cluster is only an API server.
+    needs_no_nodes: bool,
     is_served: bool,
     /// While a fault of a journal is lowered: the workloads that it may name besides `objects`.
     workloads_of_clients: Option<Vec<Key>>,
@@ -260,12 +260,17 @@ impl Lowering<'_> {
     fn scenario(&mut self, scenario: &Scenario, cluster: &file::Cluster) -> Plan {
         self.name(scenario);
         self.frame(scenario);
-        self.has_other_nodes =
-            scenario.trace.as_ref().is_some_and(file::Trace::has_nodes) || scenario.imported.is_some();
+        let is_api_only = scenario.served.as_ref().is_some_and(|served| served.api_only);
+        self.needs_no_nodes =
+            scenario.trace.as_ref().is_some_and(file::Trace::has_nodes) || scenario.imported.is_some() || is_api_only;
         self.prepare_cloud(scenario, cluster);
         let mut parts = self.cluster(cluster);
         if scenario.served.as_ref().is_some_and(|served| served.without.iter().any(|name| name == "scheduler")) {
             self.topology.schedulers.clear();
+        }
+        if is_api_only {
+            self.topology.schedulers.clear();
+            self.topology.managers.clear();
         }
         let mut timings = cluster.timings.lower();
         let release = cluster.kubernetes_version.0;
@@ -426,7 +431,7 @@ impl Lowering<'_> {
         if let Some(profile) = self.profile(scenario) {
             profile.apply(&mut plan);
         }
-        plan.timings.apiserver.admission = Arc::new(self.admission(&scenario.webhooks, &plan));
+        plan.timings.apiserver.admission = Arc::new(self.admission(scenario, &plan));
         plan.timings.kubelet.strict_references |= scenario.strict_references;
         plan.timings.kubelet.doubtful_references = Arc::new(self.doubtful_references(&plan));
         plan.timings.kubelet.expects_resizes = plan.steps.iter().any(|step| step.action.is_resize());

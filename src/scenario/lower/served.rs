@@ -7,7 +7,7 @@ use std::sync::Arc;
 use clustersim_base::digest::stable_hash;
 use clustersim_base::{Duration, KubernetesVersion, Name};
 use clustersim_manifest::{Concern, Errors, InputError, Node, Place};
-use clustersim_objects::{Edition, Key, ServedKinds};
+use clustersim_objects::{Edition, Key, Kind, ServedKinds};
 use clustersim_saved as saved;
 use clustersim_simulator::engine::plan::{OutsideInput, Plan, Served};
 use serde_json::{Value, json};
@@ -21,10 +21,16 @@ use crate::journal::{self, Entry};
 /// acknowledged the write in that line.
 const TO_COMPLETE_REQUESTS: Duration = Duration::from_secs(1);
 
+fn account_key(written: &str) -> Key {
+    let (namespace, name) = written.split_once('/').unwrap_or(("default", written));
+    Key::new(Kind::SERVICE_ACCOUNT, namespace, name)
+}
+
 impl Lowering<'_> {
     /// Opens the cluster of a finished plan to outside clients.
     pub(super) fn open_to_clients(&mut self, written: &file::Served, plan: &mut Plan) {
-        let implied = implied::definitions(plan).into_iter().chain(implied::storage_class(plan));
+        let class = implied::storage_class(plan).filter(|_| !written.api_only);
+        let implied = implied::definitions(plan).into_iter().chain(class);
         plan.workload.extend(implied.map(Arc::new));
         let edition = plan.served.as_ref().map(|served| served.edition).unwrap_or_default();
         if edition < Edition::Fourth {
@@ -36,6 +42,7 @@ impl Lowering<'_> {
         if edition >= Edition::Second {
             let mut admission = Arc::clone(&plan.timings.apiserver.admission);
             Arc::make_mut(&mut admission).assume_only_accounts_of(plan.manifests());
+            Arc::make_mut(&mut admission).ignores_accounts = written.api_only;
             plan.timings.apiserver.admission = admission;
             let missing = super::symptoms::missing_configs(plan);
             let mut assumed = implied::references(plan);
@@ -47,6 +54,13 @@ impl Lowering<'_> {
         }
         if let Some(served) = &mut plan.served {
             served.is_stepwise = written.stepwise;
+            served.is_api_only = written.api_only;
+            served.account = written.service_account.as_deref().map(account_key);
+            served.certificate_folder = self.certificate_folder(written);
+        }
+        if written.api_only && !plan.nodes.is_empty() {
+            let message = "the cluster has only an API server, so it can have no nodes".to_owned();
+            self.error("cluster.nodes", message, |error| error.expecting("manifests, or a scenario without nodes"));
         }
         let mut known = vec!["scheduler"];
         known.extend(clustersim_controllers::names(&plan.timings.controllers));
@@ -66,6 +80,16 @@ impl Lowering<'_> {
                 }
             }
         }
+    }
+
+    fn certificate_folder(&mut self, written: &file::Served) -> Option<String> {
+        let folder = written.certificate_folder.clone()?;
+        if !crate::operator::is_temporary(&folder) {
+            self.error("served.certificateFolder", format!("\"{folder:.100}\" is not below /tmp"), |error| {
+                error.expecting("a folder such as /tmp/k8s-webhook-server/serving-certs")
+            });
+        }
+        Some(folder)
     }
 
     /// The inputs of the recorded run. The lines of a file are copied into the resolved scenario.
@@ -95,13 +119,18 @@ impl Lowering<'_> {
         let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
         let text = String::from_utf8_lossy(&bytes[..whole]);
         let lines: Vec<&str> = text.lines().collect();
-        self.resolve_field("served", &json!({ "without": written.without, "lines": lines }));
-        if written.stepwise {
-            self.resolve_field("served.stepwise", &true.into());
+        let mut resolved = json!({ "without": written.without, "lines": lines });
+        for (field, is_set) in
+            [("apiOnly", written.api_only), ("stepwise", written.stepwise), ("refusesInvalid", written.refuses_invalid)]
+        {
+            if is_set {
+                resolved[field] = true.into();
+            }
         }
-        if written.refuses_invalid {
-            self.resolve_field("served.refusesInvalid", &true.into());
+        if !written.webhooks.is_empty() {
+            resolved["webhooks"] = json!(written.webhooks);
         }
+        self.resolve_field("served", &resolved);
         self.recorded_run(&shown, &lines, written, Some(&path.with_file_name(saved::FILE)))
     }
 

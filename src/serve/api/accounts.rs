@@ -15,12 +15,11 @@ use super::read::unexpected;
 use super::reviews::is_unset;
 use super::{Api, Call, decode};
 use crate::http::{self, ALGORITHM, Failure, Request, Response, texts, warn};
-use crate::tokens::{self, ISSUER, SECRET};
+use crate::tokens::{self, ISSUER, MAX_TOKEN_SECONDS, SECRET};
 
-/// The default and the limits of a token's life, in seconds (upstream `apis/authentication`).
+/// The default and the minimum of a token's life, in seconds (upstream `apis/authentication`).
 const TOKEN_SECONDS: i64 = 3600;
 const MIN_TOKEN_SECONDS: i64 = 600;
-const MAX_TOKEN_SECONDS: i64 = 1 << 32;
 
 impl Call<'_> {
     pub async fn token(&self) -> Result<Response, Failure> {
@@ -97,8 +96,7 @@ impl Call<'_> {
 }
 
 impl Api {
-    /// Answers `POST /sim/v1/kubeconfig`. The token lasts as long as its account, since the clock
-    /// may jump.
+    /// Answers `POST /sim/v1/kubeconfig`.
     pub(super) async fn kubeconfig(&self, request: &Request) -> Result<Response, Failure> {
         if request.method != Method::POST {
             return Err(Failure::wrong_method());
@@ -112,7 +110,7 @@ impl Api {
                 404 => Failure { message: self.no_account(namespace, name), ..failure },
                 _ => failure,
             })?;
-        let claims = tokens::claims(&[&stored.object], &json!([ISSUER]), self.link.now(), MAX_TOKEN_SECONDS);
+        let claims = tokens::lasting_claims(&stored.object, self.link.now());
         let kubeconfig = self.credentials.kubeconfig_with(&self.url, &self.credentials.signer.sign(&claims), namespace);
         Ok(http::json(200, &texts(&[("kubeconfig", &kubeconfig)])))
     }

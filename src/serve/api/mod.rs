@@ -18,6 +18,7 @@ mod path;
 mod present;
 mod read;
 mod reviews;
+mod selection;
 mod stream;
 mod troubled;
 mod write;
@@ -100,7 +101,10 @@ impl Api {
         let answer = self.answer_in_time(&request).await;
         // Discovery, logs and the like take no verb, but their client is busy, too.
         if !request.path.starts_with("/sim/") && !request.path.contains("/leases") {
-            self.link.change(|session| session.clock.note_answer(Some(crate::clock::Activity::Read)));
+            self.link.change(|session| {
+                session.clock.note_answer(Some(crate::clock::Activity::Read));
+                session.clients.troubles.note_answer(&request, answer.as_ref().err());
+            });
         }
         answer.unwrap_or_else(|failure| {
             let form = Form::of(&request).unwrap_or_else(|_| Form::json(&request));

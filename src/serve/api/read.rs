@@ -20,6 +20,7 @@ use super::accept::Shape;
 use super::options::{self, ListOptions};
 use super::pages::ListId;
 use super::present::Presenter;
+use super::selection::Selection;
 use crate::http::warn;
 use crate::http::{Failure, Response};
 use crate::selectors;
@@ -209,11 +210,19 @@ impl Call<'_> {
     }
 
     /// The items are in the order of their keys.
-    async fn ask_list(&self, verb: Verb) -> Result<(Revision, Vec<Stored>), Failure> {
+    pub async fn ask_list(&self, mut verb: Verb) -> Result<(Revision, Vec<Stored>), Failure> {
+        let mut selection = None;
+        if let Verb::List { scope, .. } | Verb::ListAt { scope, .. } = &mut verb {
+            selection = Selection::take(self.resource, scope);
+        }
         let Body::List { revision, mut items } = self.api.link.read_as(&self.user).ask(verb).await? else {
             return Err(unexpected());
         };
         items.order_by(|left, right| left.key.cmp(&right.key));
+        if let Some(selection) = selection {
+            crate::webhooks::convert(&self.api.link, self.resource, &mut items).await?;
+            items.retain(|stored| selection.matches(stored));
+        }
         Ok((revision, items))
     }
 

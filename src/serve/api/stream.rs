@@ -18,6 +18,7 @@ use super::open_streams::Slot;
 use super::options::ListOptions;
 use super::present::Presenter;
 use super::read::nothing;
+use super::selection::Selection;
 use crate::http::{Chunks, Content, Failure, Response, respond, texts};
 use crate::session::troubles::Struck;
 use crate::{Watch, logs};
@@ -37,6 +38,7 @@ struct Events {
     backlog: VecDeque<WatchEvent>,
     /// `None` if nothing follows the backlog.
     watch: Option<Watch>,
+    selection: Option<Selection>,
     /// Whether the next bookmark marks the end of the initial events.
     is_initial: bool,
     allows_bookmarks: bool,
@@ -92,7 +94,18 @@ impl Call<'_> {
                 },
             }
         };
+        let whole = scope.clone();
+        let mut selection = Selection::take(self.resource, &mut scope);
+        if let Some(selection) = selection.as_mut().filter(|_| !options.sends_initial_events) {
+            match self.ask_list(Verb::ListAt { kind: self.resource.kind, scope: whole, revision: from }).await {
+                Ok((_, items)) => selection.begin_with(items),
+                Err(failure) => {
+                    return Ok(respond(200, "application/json", Content::Whole(error_event(&failure).into())));
+                }
+            }
+        }
         let events = Events {
+            selection,
             watch: Some(link.read_as(&self.user).watch(self.resource.kind, scope, from, Duration::ZERO)?),
             presenter,
             backlog,
@@ -229,6 +242,10 @@ impl Events {
         {
             self.backlog.clear();
             event = WatchEvent::End(Some(error));
+        }
+        if let Some(selection) = &mut self.selection {
+            let Some(selected) = selection.translate(event) else { return };
+            event = selected;
         }
         let (name, stored) = match event {
             WatchEvent::Added(stored) => ("ADDED", stored),

@@ -75,7 +75,8 @@ impl Call<'_> {
             return Ok(done);
         }
         let point = self.point(verb, &done.stored.key);
-        match link.change(|session| session.after_act(&point, user_agent, Act::Write { has_precondition })) {
+        let act = Act::Write { has_precondition, creates: done.effect == Effect::Created };
+        match link.change(|session| session.after_act(&point, user_agent, act)) {
             Some(_) => Err(Failure::hang_up()),
             None => Ok(done),
         }

@@ -2,7 +2,6 @@
 
 use clustersim_apiserver::catalog::Subresource;
 use clustersim_apiserver::rest;
-use clustersim_apiserver::webhooks::outside::warnings_of_services;
 use clustersim_fields::Schema;
 use clustersim_objects::validation::{Violation, Violations};
 use clustersim_objects::{Key, Pod};
@@ -227,7 +226,6 @@ impl Call<'_> {
         if !options.is_dry_run {
             let object = self.resource.custom.as_ref().map_or(&*done.stored.object, |custom| custom.object());
             warnings.extend(self.api.link.inspect(|run| run.engine.actors.registered.warnings(object)));
-            warnings.extend(warnings_of_services(object));
             warnings.extend(gaps::of_rules(object));
             if done.effect == Effect::Created {
                 warnings.extend(self.api.link.inspect(|run| gaps::of_commands(run, object)));

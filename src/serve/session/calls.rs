@@ -1,7 +1,8 @@
 //! Holds up virtual time while a webhook on this machine thinks.
 
-use clustersim_apiserver::webhooks::outside::{CallId, OpenCall};
+use clustersim_apiserver::webhooks::outside::{CallId, OpenCall, Reply};
 use clustersim_base::{SortedMap, Time};
+use serde::{Deserialize, Serialize};
 
 use super::Session;
 
@@ -14,6 +15,29 @@ pub(crate) struct Calls {
     pub new: Vec<OpenCall>,
     /// The number of calls that convert objects for an answer.
     pub conversions: usize,
+    /// By the title of the webhook.
+    pub tallies: SortedMap<String, Tally>,
+}
+
+/// The calls of one webhook so far.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Tally {
+    pub answered: usize,
+    pub failed: usize,
+    /// Why the last one has failed, if it has.
+    pub failure: Option<String>,
+}
+
+impl Calls {
+    pub fn note(&mut self, webhook: &str, reply: &Reply) {
+        let tally = self.tallies.entry(webhook.to_owned()).or_default();
+        tally.failure = reply.as_ref().err().cloned();
+        if reply.is_ok() {
+            tally.answered += 1;
+        } else {
+            tally.failed += 1;
+        }
+    }
 }
 
 impl Session {

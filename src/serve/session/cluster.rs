@@ -377,7 +377,10 @@ impl Session {
                 self.clients.token_secrets.note(&done.stored.key);
             }
             if let Some((sender, activity)) = self.clients.asked.remove(&id) {
-                if matches!(body, Body::Submitted(_)) && !self.clients.watches.is_empty() {
+                // Clients poll discovery for a new kind, and that lets no time pass.
+                if let Body::Submitted(done) = &body
+                    && (!self.clients.watches.is_empty() || done.stored.key.kind() == Kind::DEFINITION)
+                {
                     self.settled_at = self.now() + ROUND_TRIP;
                 }
                 self.clock.note_answer(activity);

@@ -1,13 +1,14 @@
 //! Decides which request meets a fault of the kind `client`. `api/troubled.rs` carries it out.
 
 use clustersim_base::text::fits;
-use clustersim_base::{Name, Revision, SortedMap};
+use clustersim_base::{Name, Revision, SortedMap, SortedSet};
 use clustersim_objects::{Key, Stored};
 use clustersim_scenario::journal::Entry;
 use clustersim_simulator::engine::plan::{ClientRequest, ClientTrouble, ClientVerb, Fault, Mishap, Strikes};
 use serde::{Deserialize, Serialize};
 
 use super::Session;
+use crate::http::{Failure, Request};
 
 /// A request, or the watch that gets an event.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -27,6 +28,7 @@ pub(crate) enum Act {
     /// The write has changed an object.
     Write {
         has_precondition: bool,
+        creates: bool,
     },
     Event(News),
 }
@@ -53,6 +55,12 @@ pub(crate) struct Troubles {
     /// What clients have done, if `sim shake` asks for it.
     pub trace: Option<Trace>,
     pub struck: Vec<Struck>,
+    /// The requests that have failed since their last success, by method and path. Like the next
+    /// two fields, it is only kept along with `trace`.
+    pub refused: SortedMap<String, Refusals>,
+    /// The requests of kubectl, and whether any other program has sent one.
+    pub of_kubectl: SortedSet<Point>,
+    pub has_other_client: bool,
     waiting: Vec<Waiting>,
     /// The number of the run's faults that have been looked at.
     known: usize,
@@ -61,6 +69,32 @@ pub(crate) struct Troubles {
     stale: Option<(Struck, Revision)>,
     /// The hash of the last body that was sent to each point.
     bodies: SortedMap<Point, u64>,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Refusals {
+    pub times: usize,
+    /// The message of the last one.
+    pub why: String,
+}
+
+impl Troubles {
+    /// Correct controllers meet conflicts and missing objects, and may lose Event objects.
+    pub fn note_answer(&mut self, request: &Request, failure: Option<&Failure>) {
+        if self.trace.is_none() || request.path.contains("/events") {
+            return;
+        }
+        let title = format!("{} {}", request.method, request.path);
+        match failure {
+            None => _ = self.refused.remove(&title),
+            Some(failure) if [404, 409, 410, 429].contains(&failure.code) => {}
+            Some(failure) => {
+                let refusals = self.refused.entry(title).or_default();
+                refusals.times += 1;
+                refusals.why.clone_from(&failure.message);
+            }
+        }
+    }
 }
 
 struct Waiting {
@@ -163,8 +197,14 @@ impl Session {
                 waiting.passed += 1;
             }
         }
-        if let Some(trace) = &mut self.clients.troubles.trace {
+        let troubles = &mut self.clients.troubles;
+        if let Some(trace) = &mut troubles.trace {
             trace.push((point.clone(), act));
+            if user_agent.starts_with("kubectl") {
+                troubles.of_kubectl.insert(point.clone());
+            } else {
+                troubles.has_other_client = true;
+            }
         }
         struck
     }

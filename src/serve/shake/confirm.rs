@@ -8,7 +8,7 @@ use super::difference::Difference;
 use super::pool::{Finished, both, side_by_side};
 use super::report::{Finding, Standing, Tried};
 use super::script::{Fault, Script};
-use super::search::{LESSONS, Search, flaw, with_other_seed};
+use super::search::{LESSONS, News, Search, flaw, with_other_seed};
 use super::worker::{Order, Setback, unless_stopped};
 
 /// How often the faults of a finding are repeated.
@@ -123,7 +123,7 @@ impl Search<'_> {
         }
         if is_news && !self.is_void.load(Relaxed) {
             report.runs = self.pool.progress().0;
-            (self.results.announce)(&mut report, position);
+            (self.results.announce)(&mut report, News::Bug(position));
         }
         position
     }
@@ -147,17 +147,26 @@ impl Search<'_> {
         })
     }
 
+    /// A bug is published as soon as its repeats have ended. Its test loses the needless steps later.
     pub fn examine(&self, suspect: &Suspect) -> Result<Examined, Setback> {
         let faults = self.fewer_faults(suspect)?;
-        let repeat = || self.run(&vec![faults.clone(); REPEATS], self.order.patience);
-        let (script, (repeats, control)) =
-            both(|| self.fewer_steps(&faults, &suspect.run), || both(repeat, || self.control(&suspect.run)));
+        let (script, examined) = both(|| self.fewer_steps(&faults, &suspect.run), || self.judge(suspect, &faults));
+        if let Ok(Examined::Found { position, .. }) = examined {
+            let finding = &mut self.results.report().findings[position];
+            let is_same = finding.script.faults == faults && last_stage(&finding.run) == last_stage(&suspect.run);
+            if is_same && !needs_all_steps(&finding.run) {
+                finding.reduce_to(script);
+            }
+        }
+        examined
+    }
+
+    fn judge(&self, suspect: &Suspect, faults: &[Fault]) -> Result<Examined, Setback> {
+        let repeat = || self.run(&vec![faults.to_vec(); REPEATS], self.order.patience);
+        let (repeats, control) = both(repeat, || self.control(&suspect.run));
         let repeats = repeats?;
         if repeats.iter().any(has_difference) {
-            let mut finding = self.finding(script, repeats, &control?);
-            if last_stage(&finding.run) != last_stage(&suspect.run) || needs_all_steps(&finding.run) {
-                finding.script = self.order.script.with_faults(&faults);
-            }
+            let finding = self.finding(self.order.script.with_faults(faults), repeats, &control?);
             return Ok(Examined::Found { times: finding.times(), position: self.publish(finding) });
         }
         let can_heal =

@@ -2,19 +2,23 @@
 
 use std::fs::File;
 use std::io::{self, Write};
+use std::os::unix::fs::FileExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use clustersim_base::SortedSet;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 
+use super::log::OWN_LINE;
 use crate::clock::{WallTime, wall_now};
 use crate::command::{Command, Remote};
 
 pub const LOG: &str = "controller.log";
+const LONGEST_READ: u64 = 1 << 20;
 /// The wait before the first restart. It doubles each time.
 const BACK_OFF: Duration = Duration::from_millis(200);
 
@@ -36,14 +40,10 @@ impl Controller {
         // A process whose parent ends then becomes a child of this one, and can be found.
         #[cfg(target_os = "linux")]
         nix::sys::prctl::set_child_subreaper(true)?;
-        let log = File::options().create(true).append(true).open(folder.join(LOG))?;
+        let log = File::options().create(true).read(true).append(true).open(folder.join(LOG))?;
         prepared.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?).process_group(0);
         // A kill would lose the lines that Python buffers.
         prepared.env("PYTHONUNBUFFERED", "1");
-        // A killed program can't remove its temporary files. These go with the trial's folder.
-        let temporary = folder.join("tmp");
-        std::fs::create_dir(&temporary)?;
-        prepared.env("TMPDIR", temporary);
         let command = Command::start(prepared, remote)?;
         Ok(Controller {
             command,
@@ -58,7 +58,19 @@ impl Controller {
 
     /// Adds a line to the log.
     pub fn note(&self, line: &str) {
-        _ = (&self.log).write_all(format!("--- sim shake: {line}\n").as_bytes());
+        _ = (&self.log).write_all(format!("{OWN_LINE}{line}\n").as_bytes());
+    }
+
+    pub fn log_length(&self) -> u64 {
+        self.log.metadata().map_or(0, |file| file.len())
+    }
+
+    /// The log after this many bytes. Of a long one, it is only the end.
+    pub fn log_since(&self, offset: u64) -> String {
+        let start = offset.max(self.log_length().saturating_sub(LONGEST_READ));
+        let mut bytes = vec![0; self.log_length().saturating_sub(start) as usize];
+        _ = self.log.read_exact_at(&mut bytes, start);
+        String::from_utf8_lossy(&bytes).into_owned()
     }
 
     /// Kills it, and keeps it down while `is_held` is set.
@@ -88,8 +100,8 @@ impl Controller {
         self.is_up && self.restart_at.is_none()
     }
 
-    pub fn listens(&self) -> bool {
-        self.remote.process().is_some_and(super::network::listens)
+    pub fn ports(&self) -> SortedSet<u16> {
+        self.remote.process().map(super::network::ports_of).unwrap_or_default()
     }
 }
 

@@ -50,6 +50,23 @@ pub enum Difference {
         #[serde(flatten)]
         field: Place,
     },
+    /// A container runs with an older value than its ConfigMap or Secret has. `values` has the old
+    /// and the new one, unless they are secret or files.
+    Outdated {
+        #[serde(flatten)]
+        field: Place,
+        values: Option<[String; 2]>,
+    },
+    /// The controller does not undo the deletion of an object, or the edit of its field.
+    NotRestored {
+        object: String,
+        path: Option<String>,
+    },
+    /// A step can't make its write, as when a webhook gives no answer.
+    Refused {
+        step: String,
+        why: String,
+    },
     EndlessWrites {
         object: String,
     },
@@ -64,14 +81,21 @@ impl Difference {
     /// The difference that says the most has the lowest rank.
     fn rank(&self) -> u8 {
         match self {
-            Difference::Down | Difference::Stuck { .. } | Difference::Deleted { .. } => 0,
+            Difference::Down
+            | Difference::Stuck { .. }
+            | Difference::Deleted { .. }
+            | Difference::NotRestored { .. }
+            | Difference::Refused { .. } => 0,
             Difference::Field { path, .. } if path.starts_with("metadata.annotations") => 5,
             Difference::Field { is_custom: true, path, expected, .. }
                 if path.starts_with("status") && expected.iter().any(|value| value != "a time") =>
             {
                 1
             }
-            Difference::Number { .. } | Difference::Unequal { .. } | Difference::Changed { .. } => 2,
+            Difference::Number { .. }
+            | Difference::Unequal { .. }
+            | Difference::Changed { .. }
+            | Difference::Outdated { .. } => 2,
             Difference::Field { expected, .. } if !expected.is_empty() => 3,
             Difference::Field { .. } | Difference::EndlessWrites { .. } | Difference::Failed { .. } => 4,
         }
@@ -91,6 +115,9 @@ impl Difference {
             }
             Difference::Unequal { field, other } => format!("unequal {field} {other}"),
             Difference::Changed { field } => format!("changed {field}"),
+            Difference::Outdated { field, .. } => format!("outdated {}", field.object),
+            Difference::NotRestored { object, .. } => format!("not restored {object}"),
+            Difference::Refused { step, .. } => format!("refused {step}"),
             Difference::EndlessWrites { .. } => "endless".to_owned(),
             Difference::Failed { what, .. } => what.clone(),
         }
@@ -127,6 +154,15 @@ impl fmt::Display for Difference {
             }
             Difference::Unequal { field, other } => write!(f, "{field} no longer matches {other}"),
             Difference::Changed { field } => write!(f, "it changes {field}, which it otherwise keeps"),
+            Difference::Outdated { field, values: Some([old, new]) } => {
+                write!(f, "{} still runs with {old} in {}, not {new}", field.object, field.path)
+            }
+            Difference::Outdated { field, values: None } => {
+                write!(f, "{} still runs with an old value in {}", field.object, field.path)
+            }
+            Difference::NotRestored { object, path: None } => write!(f, "{object} does not come back"),
+            Difference::NotRestored { object, path: Some(path) } => write!(f, "{path} of {object} is not restored"),
+            Difference::Refused { step, why } => write!(f, "\"{step}\" stays refused: {why}"),
             Difference::EndlessWrites { object } => write!(f, "it never stops writing {object}"),
             Difference::Failed { what, seen } => write!(f, "\"{what}\" fails: {seen}"),
         }

@@ -21,7 +21,7 @@ type Acts = SortedMap<(Duration, bool, Point), Vec<Act>>;
 fn acts_of(run: &[Played], reference: &Reference) -> Acts {
     let mut all = Acts::new();
     for stage in run {
-        for (point, act) in &stage.trace {
+        for (point, act) in stage.trace.iter().filter(|(point, _)| !stage.set_up.contains(point)) {
             let is_event = matches!(act, Act::Event(_));
             let name = if is_event { None } else { point.name.as_ref().map(|name| reference.masked(name)) };
             all.entry((stage.at, is_event, Point { name, ..point.clone() })).or_default().push(*act);
@@ -33,7 +33,7 @@ fn acts_of(run: &[Played], reference: &Reference) -> Acts {
 fn fault(at: Duration, meets: Mishap, point: &Point, after: usize) -> Fault {
     let Point { verb, resource, name } = point.clone();
     let on = ClientRequest { verb, resource, name, after: after as u32, user_agent: None };
-    Fault::new(at, ClientTrouble { meets, on: Some(on), stale: None })
+    Fault::new(at, ClientTrouble { on: Some(on), ..ClientTrouble::new(meets) })
 }
 
 /// Each single fault, the most promising first.
@@ -53,6 +53,7 @@ pub fn singles(runs: &[&[Played]], reference: &Reference) -> Vec<Fault> {
         }
     }
     all.extend(stale_restarts(runs[0], reference));
+    all.extend(super::drift::faults(runs[0], reference));
     let mut stages = Vec::from_iter(runs[0].iter().filter(|stage| stage.at < stage.until));
     stages.dedup_by_key(|stage| stage.at);
     let lasting = [downtimes(&stages), prolonged(&all, &stages)].concat();
@@ -62,7 +63,7 @@ pub fn singles(runs: &[&[Played]], reference: &Reference) -> Vec<Fault> {
 
 /// The controller is killed at rest. It starts again at once, or after the next steps.
 fn downtimes(stages: &[&Played]) -> Vec<Fault> {
-    let down = |at| Fault::new(at, ClientTrouble { meets: Mishap::Downtime, on: None, stale: None });
+    let down = |at| Fault::new(at, ClientTrouble::new(Mishap::Downtime));
     let mut all = Vec::new();
     for (position, stage) in stages.iter().enumerate() {
         if !stage.steps.is_empty() {
@@ -106,7 +107,8 @@ fn by_promise(faults: Vec<Fault>) -> Vec<Fault> {
     let mut ranked = Vec::new();
     for fault in faults {
         let request = fault.client.on.as_ref().map(|it| (it.verb, it.resource.clone()));
-        let likeness = (fault.at, fault.lasts.is_some(), fault.client.meets as u8, request);
+        let resource = fault.client.object.as_ref().map(|it| it.resource.clone());
+        let likeness = (fault.at, fault.lasts.is_some(), fault.client.meets as u8, request, resource);
         let round = next_rounds.entry(likeness).or_insert(first_round(&fault));
         ranked.push((*round, fault));
         *round += 1;
@@ -121,8 +123,8 @@ fn first_round(fault: &Fault) -> usize {
     match fault.client.meets {
         Mishap::Downtime if fault.client.on.is_none() => 0,
         Mishap::Kill | Mishap::StaleRestart => 0,
-        Mishap::LostAnswer => 1,
-        Mishap::Downtime | Mishap::Conflict | Mishap::LateEvents | Mishap::ExpiredWatch => 2,
+        Mishap::LostAnswer | Mishap::DeletedObject => 1,
+        Mishap::Downtime | Mishap::Conflict | Mishap::LateEvents | Mishap::ExpiredWatch | Mishap::EditedObject => 2,
         Mishap::InternalError => 3,
         Mishap::CutWatch | Mishap::TooManyRequests => 4,
     }
@@ -132,8 +134,8 @@ fn first_round(fault: &Fault) -> usize {
 fn mishaps(act: Act, position: usize, count: usize) -> &'static [Mishap] {
     use Mishap::{Conflict, CutWatch, ExpiredWatch, InternalError, Kill, LateEvents, LostAnswer, TooManyRequests};
     match act {
-        Act::Write { has_precondition: true } => &[Kill, LostAnswer, TooManyRequests, InternalError, Conflict],
-        Act::Write { has_precondition: false } => &[Kill, LostAnswer, TooManyRequests, InternalError],
+        Act::Write { has_precondition: true, .. } => &[Kill, LostAnswer, TooManyRequests, InternalError, Conflict],
+        Act::Write { has_precondition: false, .. } => &[Kill, LostAnswer, TooManyRequests, InternalError],
         Act::Read { .. } if position == 0 => &[InternalError],
         Act::Event(_) if position == 0 => &[LateEvents, CutWatch, ExpiredWatch],
         Act::Event(_) if position.is_multiple_of(count.div_ceil(STALLS)) => &[LateEvents, ExpiredWatch],
@@ -178,7 +180,8 @@ fn stale_restarts(run: &[Played], reference: &Reference) -> Vec<Fault> {
 /// At most `budget` different sets of two or three faults. Most have faults of one stage.
 pub fn combinations(faults: &[Fault], seed: u64, budget: usize) -> Vec<Vec<Fault>> {
     // A controller that misses steps would not send the requests of the other faults.
-    let faults = Vec::from_iter(faults.iter().filter(|fault| !fault.is_downtime() && fault.lasts.is_none()));
+    let is_brief = |fault: &&Fault| !fault.is_downtime() && fault.lasts.is_none() && fault.client.object.is_none();
+    let faults = Vec::from_iter(faults.iter().filter(is_brief));
     let mut stream = Seed(seed).stream("shake");
     let mut sets: Vec<Vec<usize>> = Vec::new();
     for _ in 0..budget * 10 {
@@ -208,7 +211,7 @@ mod tests {
 
     fn write(name: &str) -> (Point, Act) {
         let point = Point { verb: ClientVerb::Create, resource: "pods".to_owned(), name: Some(name.to_owned()) };
-        (point, Act::Write { has_precondition: false })
+        (point, Act::Write { has_precondition: false, creates: true })
     }
 
     fn planned() -> Vec<Fault> {

@@ -34,6 +34,9 @@ impl<'r> Gap<'r> {
             Difference::Down
             | Difference::Stuck { .. }
             | Difference::EndlessWrites { .. }
+            | Difference::Outdated { .. }
+            | Difference::NotRestored { .. }
+            | Difference::Refused { .. }
             | Difference::Failed { .. } => true,
             Difference::Deleted { object } => self.keeps_object(object),
             Difference::Number { object, expected, names } if names.len() < *expected => {

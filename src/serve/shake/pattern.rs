@@ -22,8 +22,18 @@ impl FaultPattern {
         Ok(FaultPattern { meets, resource, written: text.to_owned() })
     }
 
+    /// Why a search may have no such fault.
+    pub(super) fn condition(&self) -> Option<&'static str> {
+        (self.meets == Mishap::StaleRestart).then_some(
+            "staleRestart needs two steps and a list with resourceVersion=0, and client-go streams its lists instead",
+        )
+    }
+
     /// A plural includes its subresources. `kill` includes a downtime that begins at a write.
     pub(super) fn covers(&self, trouble: &ClientTrouble) -> bool {
+        if let Some(object) = &trouble.object {
+            return self.meets == trouble.meets && self.resource.as_ref().is_none_or(|own| *own == object.resource);
+        }
         let Some(request) = &trouble.on else { return self.meets == trouble.meets && self.resource.is_none() };
         let whole = request.resource.as_str();
         let plural = whole.split_once('/').map_or(whole, |(plural, _)| plural);
@@ -53,7 +63,7 @@ mod tests {
 
     #[test]
     fn a_downtime_without_a_request_has_no_resource() {
-        let trouble = ClientTrouble { meets: Mishap::Downtime, on: None, stale: None };
+        let trouble = ClientTrouble::new(Mishap::Downtime);
         let covers = |text| FaultPattern::parse(text).unwrap().covers(&trouble);
         assert_eq!(["downtime", "downtime:sites", "kill"].map(covers), [true, false, false]);
     }

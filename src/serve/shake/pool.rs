@@ -219,7 +219,7 @@ impl Pool {
             for line in BufReader::new(output).lines().map_while(Result::ok) {
                 match serde_json::from_str(&line) {
                     Ok(Message::Active(is_active)) => self.update(number, |running| running.is_active = is_active),
-                    Ok(Message::Ended(ended)) => result = Some(ended),
+                    Ok(Message::Ended(ended)) => result = Some(*ended),
                     Err(_) => {}
                 }
             }

@@ -8,6 +8,7 @@ use clustersim_simulator::engine::plan::ClientVerb;
 use serde::{Deserialize, Serialize};
 
 use super::random::{self, Place, RandomField, Snapshot};
+use super::settings::Upkeep;
 use super::state::{Fields, Item};
 use super::trial::Played;
 use crate::session::troubles::{Act, Trace};
@@ -19,6 +20,7 @@ pub struct Reference {
     /// The resources that the controller writes, such as `pods` and `pods/status`.
     pub written: SortedSet<String>,
     pub stages: Vec<Expected>,
+    pub upkeep: Upkeep,
 }
 
 /// The end of one stage.
@@ -103,6 +105,7 @@ impl Reference {
             reference.stages[stage].random = random::learn(&reference, &ends, &before);
             before = ends;
         }
+        reference.upkeep = Upkeep::of(runs, &reference);
         reference
     }
 

@@ -17,13 +17,18 @@ use serde_json::{Value, json};
 
 use super::confirm::REPEATS;
 use super::controller::LOG;
+use super::log;
+use super::pattern::FaultPattern;
 use super::pool::{Finished, Stop};
 use super::script::{Fault, Script};
+use super::undisturbed::Undisturbed;
 
 /// The files of a run that are kept for a finding.
 const EVIDENCE: [&str; 3] = [LOG, "scenario.json", clustersim_scenario::journal::FILE];
 const JSON_FILE: &str = "shake.json";
-/// The most differences that the text shows for one finding, and the most lines of a log.
+/// The folder with the files of the first undisturbed run.
+const UNDISTURBED: &str = "undisturbed";
+/// The most differences that the text shows for one finding.
 const SHOWN: usize = 4;
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
@@ -49,11 +54,15 @@ pub struct Report {
     /// Each `--only` and `--skip`, with the number of faults that it has left out.
     pub(super) left_out: Vec<(String, usize)>,
     /// The values of `--only` that match no fault.
-    pub(super) unmatched: Vec<String>,
+    pub(super) unmatched: Vec<FaultPattern>,
     /// False while the search runs, and if it has ended early.
     pub(super) is_complete: bool,
     pub(super) stopped_by: Option<Stop>,
     pub(super) findings: Vec<Finding>,
+    /// The first undisturbed run, once it is known to be a reference.
+    undisturbed: Option<Undisturbed>,
+    /// The texts of its [`EVIDENCE`], until they are saved.
+    undisturbed_files: Vec<String>,
 }
 
 /// How the runs keep out of each other's way.
@@ -73,6 +82,8 @@ pub(super) struct Tried {
     pub has_passed: bool,
     /// The controller has missed a state, so the run has ended early.
     pub has_gap: bool,
+    /// The edited field that the controller does not manage.
+    pub unmanaged: Option<String>,
 }
 
 pub(super) struct Finding {
@@ -97,12 +108,18 @@ pub(super) enum Standing {
     NotRepeated,
     NeedsNoFault,
     FailsUndisturbed,
+    /// A step of an undisturbed run can't make its write.
+    Refused,
     Restless,
     Ended {
         status: u8,
     },
     SentNothing,
     WroteNothing,
+}
+
+fn evidence(run: &Finished, name: &str) -> std::io::Result<String> {
+    Ok(String::from_utf8_lossy(&fs::read(run.folder.path().join(name))?).into_owned())
 }
 
 fn words(faults: &[Fault]) -> String {
@@ -120,7 +137,13 @@ impl Tried {
     pub fn of(faults: &[Fault], run: &Finished) -> Tried {
         let has_fired = run.outcome.fired.len() == faults.len();
         let has_gap = run.outcome.gap_from.is_some();
-        Tried { faults: faults.to_vec(), has_fired, has_gap, has_passed: run.outcome.differences.is_empty() }
+        Tried {
+            faults: faults.to_vec(),
+            has_fired,
+            has_gap,
+            has_passed: run.outcome.differences.is_empty(),
+            unmanaged: run.outcome.unmanaged.clone(),
+        }
     }
 }
 
@@ -133,6 +156,11 @@ impl Finding {
         if faults != self.script.faults && !self.alike.contains(&faults) {
             self.alike.push(faults);
         }
+    }
+
+    pub fn reduce_to(&mut self, script: Script) {
+        self.is_saved &= script.step_times() == self.script.step_times();
+        self.script = script;
     }
 
     /// Keeps the finding that more repeats have confirmed, and the faults of the other.
@@ -165,6 +193,7 @@ impl Finding {
             Standing::NeedsNoFault => {
                 format!("unsure: even without a fault, {difference}. Raise --patience, or --ignore it")
             }
+            Standing::Refused => format!("unsure: {faults}, {difference}"),
             Standing::Restless => format!("unsure: {faults}, {difference}. Raise --patience, or --ignore the field"),
             Standing::Ended { status } => format!("unsure: {faults}, the controller ended with status {status}"),
             Standing::SentNothing => "unsure: the controller asked for no object. It must read KUBECONFIG".to_owned(),
@@ -172,10 +201,6 @@ impl Finding {
                 "unsure: the controller changed no object in the test, so no fault was tried".to_owned()
             }
         }
-    }
-
-    fn evidence(&self, name: &str) -> std::io::Result<String> {
-        Ok(String::from_utf8_lossy(&fs::read(self.run.folder.path().join(name))?).into_owned())
     }
 
     /// The lines below the sentence. `stem` is the path of its folder.
@@ -190,10 +215,8 @@ impl Finding {
         }
         lines.push(format!("log: {stem}/{LOG}"));
         if self.script.faults.is_empty() {
-            let log = self.evidence(LOG).unwrap_or_default();
-            lines.extend(
-                log.lines().skip(log.lines().count().saturating_sub(SHOWN)).map(|line| format!("| {line:.200}")),
-            );
+            let log = evidence(&self.run, LOG).unwrap_or_default();
+            lines.extend(log::excerpt(&log).iter().map(|line| format!("| {line}")));
         } else {
             lines.push(format!("repeat it: {}", repeat(&format!("{stem}.yaml"))));
         }
@@ -217,7 +240,23 @@ impl Report {
             is_complete: false,
             stopped_by: None,
             findings: Vec::new(),
+            undisturbed: None,
+            undisturbed_files: Vec::new(),
         }
+    }
+
+    pub(super) fn add_undisturbed(&mut self, run: &Finished, account: Option<&str>) -> std::io::Result<()> {
+        self.undisturbed_files = EVIDENCE.iter().map(|name| evidence(run, name)).collect::<Result<_, _>>()?;
+        let undisturbed = self.undisturbed.insert(Undisturbed::of(&run.outcome));
+        undisturbed.assumptions.extend(
+            account.map(|name| format!("the controller acts as the ServiceAccount {name} (--service-account)")),
+        );
+        Ok(())
+    }
+
+    /// Why the search can't pass the controller, even if it finds no bug.
+    fn doubts(&self) -> &[String] {
+        self.undisturbed.as_ref().map_or(&[], |run| &run.doubts)
     }
 
     pub(super) fn add_tried(&mut self, position: usize, tried: Tried) {
@@ -243,6 +282,7 @@ impl Report {
         } else if !self.is_complete
             || !self.findings.is_empty()
             || !self.unmatched.is_empty()
+            || !self.doubts().is_empty()
             || 2 * self.unfired() >= self.tried.len()
         {
             Verdict::Unsure
@@ -257,13 +297,16 @@ impl Report {
             Verdict::Bugs => {
                 format!("{} in {runs}", count(self.findings.iter().filter(|it| it.is_bug()).count(), "bug"))
             }
-            Verdict::Unsure if !self.is_complete || !self.findings.is_empty() => format!("unsure after {runs}"),
+            Verdict::Unsure if !self.is_complete || !self.findings.is_empty() || !self.doubts().is_empty() => {
+                format!("unsure after {runs}")
+            }
             Verdict::Unsure if self.tried.is_empty() && !self.left_out.is_empty() => {
                 let flags = some_of(self.left_out.iter().map(|(flag, _)| printable(flag).to_string()));
                 format!("unsure after {runs}: no fault is left with {flags}")
             }
             Verdict::Unsure if !self.unmatched.is_empty() => {
-                format!("unsure after {runs}: no fault matches --only {}", printable(&self.unmatched.join(",")))
+                let written = Vec::from_iter(self.unmatched.iter().map(|only| only.written.as_str()));
+                format!("unsure after {runs}: no fault matches --only {}", printable(&written.join(",")))
             }
             Verdict::Unsure => format!("unsure after {runs}: too few faults met their request"),
             Verdict::NoBugFound => format!("no bug found in {runs}"),
@@ -318,6 +361,12 @@ impl Report {
         if self.tried.values().any(|tried| tried.has_gap) {
             all.push("after the controller has missed steps, later steps and expectations need no check".to_owned());
         }
+        all.extend(self.undisturbed.iter().flat_map(|run| run.assumptions.clone()));
+        let unmanaged = SortedSet::from_iter(self.tried.values().filter_map(|tried| tried.unmanaged.clone()));
+        if !unmanaged.is_empty() {
+            let fields = some_of(unmanaged.into_iter());
+            all.push(format!("others may change these fields, which even a restart does not restore: {fields}"));
+        }
         for (flag, faults) in &self.left_out {
             all.push(format!("what {flag} leaves out does not matter: {}", count(*faults, "fault")));
         }
@@ -341,11 +390,30 @@ impl Report {
         text
     }
 
+    /// What the controller does without a fault.
+    pub fn undisturbed_text(&self, folder: &Path) -> String {
+        let Some(run) = &self.undisturbed else { return String::new() };
+        let mut text = format!("Undisturbed run: {}\n", folder.join(UNDISTURBED).join(LOG).display());
+        for line in run.lines() {
+            _ = writeln!(text, "  {}", printable(&line));
+        }
+        text
+    }
+
+    pub fn doubts_text(&self) -> String {
+        self.doubts().iter().map(|doubt| format!("  unsure: {}\n", printable(doubt))).collect()
+    }
+
     pub fn text(&self, folder: &Path, repeat: &dyn Fn(&str) -> String) -> String {
         let mut text = self.headline() + "\n";
         for position in 0..self.findings.len() {
             _ = write!(text, "  {}", self.finding_text(position, folder, repeat));
         }
+        text += &self.doubts_text();
+        for condition in self.unmatched.iter().filter_map(FaultPattern::condition) {
+            _ = writeln!(text, "  {condition}");
+        }
+        text += &self.undisturbed_text(folder);
         if !self.tried.is_empty() {
             let singles = self.tried.values().filter(|it| it.faults.len() == 1).count();
             let combinations = count(self.tried.len() - singles, "combination");
@@ -392,6 +460,8 @@ impl Report {
             "notReached": Vec::from_iter(self.unreached.values().map(|faults| json!({ "faults": written(faults) }))),
             "neverFired": self.unfired(),
             "varying": self.varying,
+            "undisturbed": self.undisturbed,
+            "doubts": self.doubts(),
             "assumptions": self.assumptions(),
         })
     }
@@ -419,7 +489,11 @@ impl Report {
                 .set_description(finding.details(&stem(folder, number), repeat).join("\n"));
             add(title(&finding.script.faults), status);
         }
-        if !self.is_complete || (self.findings.is_empty() && self.verdict() == Verdict::Unsure) {
+        for doubt in self.doubts() {
+            add(format!("unsure: {doubt}"), TestCaseStatus::non_success(NonSuccessKind::Error));
+        }
+        let is_unexplained = self.findings.is_empty() && self.doubts().is_empty();
+        if !self.is_complete || (is_unexplained && self.verdict() == Verdict::Unsure) {
             add(self.headline(), TestCaseStatus::non_success(NonSuccessKind::Error));
         }
         for tried in self.tried.values().filter(|tried| tried.has_passed) {
@@ -446,9 +520,18 @@ impl Report {
                 folder::remove(dir, &name)?;
             }
         }
+        if self.undisturbed.is_none() {
+            for name in files_in(UNDISTURBED) {
+                folder::remove(dir, &name)?;
+            }
+        }
+        for (name, text) in files_in(UNDISTURBED).iter().zip(&self.undisturbed_files) {
+            folder::write(dir, name, |path: &Path| files::create_private(path, text))?;
+        }
+        self.undisturbed_files.clear();
         for (number, finding) in (1..).zip(&mut self.findings).filter(|(_, finding)| !finding.is_saved) {
             for name in EVIDENCE {
-                let copy = |path: &Path| files::create_private(path, &finding.evidence(name)?);
+                let copy = |path: &Path| files::create_private(path, &evidence(&finding.run, name)?);
                 folder::write(dir, &format!("{number}/{name}"), copy)?;
             }
             let scenario = finding.script.to_yaml(&format!("{:.50}-{number}", self.name));
@@ -461,7 +544,11 @@ impl Report {
 
 /// The names of the files that a result could replace in this folder.
 pub fn output_files(dir: &Path) -> Vec<String> {
-    [JSON_FILE.to_owned()].into_iter().chain(numbers_in(dir).into_iter().flat_map(files_of)).collect()
+    [JSON_FILE.to_owned()]
+        .into_iter()
+        .chain(files_in(UNDISTURBED))
+        .chain(numbers_in(dir).into_iter().flat_map(files_of))
+        .collect()
 }
 
 /// The numbers of the findings that have files in a folder.
@@ -476,7 +563,11 @@ fn numbers_in(dir: &Path) -> SortedSet<usize> {
 }
 
 fn files_of(number: usize) -> Vec<String> {
-    [format!("{number}.yaml")].into_iter().chain(EVIDENCE.map(|name| format!("{number}/{name}"))).collect()
+    [format!("{number}.yaml")].into_iter().chain(files_in(&number.to_string())).collect()
+}
+
+fn files_in(subfolder: &str) -> [String; 3] {
+    EVIDENCE.map(|name| format!("{subfolder}/{name}"))
 }
 
 fn stem(folder: &Path, number: usize) -> String {
@@ -492,7 +583,10 @@ mod tests {
         let fault = Fault::new(Default::default(), serde_json::from_value(json!({ "meets": "downtime" })).unwrap());
         let mut report = Report::new("test", Duration::ZERO, Duration::ZERO);
         report.unreached = [1, 1, 2].map(|size| vec![fault.clone(); size]).into_iter().enumerate().collect();
-        report.add_tried(0, Tried { faults: vec![fault], has_fired: true, has_passed: true, has_gap: false });
+        report.add_tried(
+            0,
+            Tried { faults: vec![fault], has_fired: true, has_passed: true, has_gap: false, unmanaged: None },
+        );
         report.stopped_by = Some(Stop::TimeLimit);
         let text = report.text(Path::new("out"), &str::to_owned);
         assert!(text.starts_with("unsure after 0 runs; the time limit ended the search\n"), "{text}");

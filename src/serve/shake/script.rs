@@ -7,6 +7,7 @@ use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_manifest::kubectl_yaml;
 use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
+use clustersim_scenario::operator::{defer_reviewed_objects, is_for_other_operator};
 use clustersim_scenario::units::{format_duration, parse_duration};
 use clustersim_scenario::{InputError, Loaded, Source, served};
 use clustersim_simulator::engine::plan::{ClientTrouble, Mishap, Plan, Strikes, When};
@@ -73,6 +74,11 @@ impl Fault {
         self.client.meets == Mishap::Downtime
     }
 
+    /// Whether it is a downtime that waits for no request.
+    pub fn begins_at_rest(&self) -> bool {
+        self.is_downtime() && self.client.on.is_none()
+    }
+
     /// Whether the fault lasts during the steps at this time.
     pub fn covers(&self, time: Duration) -> bool {
         time == self.at || self.lasts.is_some_and(|lasts| (self.at..self.at + lasts).contains(&time))
@@ -85,7 +91,7 @@ impl Fault {
             fault.lasts = Some(lasts.min(last.until.saturating_sub(self.at)));
         }
         for stage in run {
-            if self.covers(stage.at) && (stage.at > self.at || self.client.on.is_none()) {
+            if self.covers(stage.at) && (stage.at > self.at || self.begins_at_rest()) {
                 fault.missed.extend_from_slice(&stage.steps);
             }
         }
@@ -113,6 +119,12 @@ fn time_of(entry: &Value) -> Duration {
 impl Script {
     /// `without` names the components whose job the controller does.
     pub fn of_scenario(loaded: &Loaded, without: &[String]) -> Result<Script, Vec<InputError>> {
+        let mut script = Script::read(loaded, without)?;
+        defer_reviewed_objects(&mut script.scenario, &loaded.plan);
+        Ok(script)
+    }
+
+    fn read(loaded: &Loaded, without: &[String]) -> Result<Script, Vec<InputError>> {
         loaded.needs_cluster("shake a controller on").map_err(|error| vec![error])?;
         let opened = served::open(loaded, without, crate::time_of_day())?;
         let [given, mut scenario] = [loaded, &opened].map(|it| it.resolved.parse::<Value>().unwrap_or_default());
@@ -120,6 +132,10 @@ impl Script {
             && !given.has("startTime")
         {
             fields.remove("startTime");
+        }
+        // The file of a finding is an ordinary scenario, whose steps begin at their times.
+        if let Some(served) = scenario["served"].as_object_mut() {
+            served.remove("stepwise");
         }
         let mut faults = Vec::new();
         let mut others = Vec::new();
@@ -141,13 +157,15 @@ impl Script {
 
     /// The custom objects are applied after the start of the controller, and then deleted.
     pub fn of_manifests(loaded: &Loaded, without: &[String]) -> Result<Script, Vec<InputError>> {
-        let mut script = Script::of_scenario(loaded, without)?;
+        let mut script = Script::read(loaded, without)?;
         let is_custom = |entry: &Value| {
             let kind = Kind::find(entry.text("manifest.apiVersion"), entry.text("manifest.kind"));
             kind.is_none_or(Kind::is_custom)
         };
         let scenario = &mut script.scenario;
-        let (custom, set_up): (Vec<Value>, Vec<Value>) = scenario.list("workload").iter().cloned().partition(is_custom);
+        let has_own = scenario.list("workload").iter().any(|entry| is_custom(entry) && !is_for_other_operator(entry));
+        let is_tested = |entry: &Value| is_custom(entry) && !(has_own && is_for_other_operator(entry));
+        let (custom, set_up): (Vec<Value>, Vec<Value>) = scenario.list("workload").iter().cloned().partition(is_tested);
         let mut steps = scenario.list("steps").to_vec();
         if !custom.is_empty() {
             steps.push(json!({ "at": "5m", "apply": custom }));
@@ -162,7 +180,17 @@ impl Script {
         scenario["steps"] = steps.into();
         scenario["duration"] = "25m".into();
         scenario["expectations"] = json!([]);
+        defer_reviewed_objects(scenario, &loaded.plan);
         Ok(script)
+    }
+
+    /// The folder in which the controller's pod has the certificate of its webhooks.
+    pub(super) fn certificate_folder(&self) -> Option<&str> {
+        self.scenario["served"]["certificateFolder"].as_str()
+    }
+
+    pub(super) fn account(&self) -> Option<&str> {
+        self.scenario["served"]["serviceAccount"].as_str()
     }
 
     pub fn name(&self) -> &str {

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use clustersim_base::{SortedMap, SortedSet};
+use clustersim_base::SortedMap;
 
 use super::confirm::Suspect;
 use super::difference::Difference;
@@ -24,8 +24,16 @@ const CANDIDATES: usize = 2;
 /// The least silence after which a controller is at rest.
 const QUIET: Duration = Duration::from_secs(1);
 
-/// Gets the report so far and the position of a bug in it, as soon as that is confirmed.
-pub type Announce<'a> = &'a (dyn Fn(&mut Report, usize) + Sync);
+/// A part of the report that the user gets while the search goes on.
+#[derive(Clone, Copy)]
+pub enum News {
+    UndisturbedRun,
+    /// The finding at this position is confirmed.
+    Bug(usize),
+}
+
+/// Gets the report so far.
+pub type Announce<'a> = &'a (dyn Fn(&mut Report, News) + Sync);
 
 /// The report of a running search, which its threads share.
 pub struct Results<'a> {
@@ -86,6 +94,7 @@ fn attempt(script: &Script, pool: &Pool, results: &Results) -> Result<Option<Dur
         patience: settings.patience,
         lingers_at: None,
         is_isolated: false,
+        webhook_ports: None,
         command: settings.command.clone(),
         ignored: settings.ignored.clone(),
     };
@@ -96,6 +105,8 @@ fn attempt(script: &Script, pool: &Pool, results: &Results) -> Result<Option<Dur
     }
     let search = Search::new(pool, results, order, &lessons);
     results.report().varying = search.reference.varying();
+    results.report().add_undisturbed(&lessons[0], script.account())?;
+    (results.announce)(&mut results.report(), News::UndisturbedRun);
     let runs = stages_of(&lessons);
     let disturb = || {
         if script.faults.is_empty() {
@@ -122,7 +133,7 @@ fn selected(mut faults: Vec<Fault>, settings: &Settings, report: &mut Report) ->
     if !settings.only.is_empty() {
         let before = faults.len();
         let unmatched = settings.only.iter().filter(|only| !faults.iter().any(|fault| only.covers(&fault.client)));
-        report.unmatched = unmatched.map(|only| only.written.clone()).collect();
+        report.unmatched = unmatched.cloned().collect();
         faults.retain(|fault| settings.only.iter().any(|only| only.covers(&fault.client)));
         let written = Vec::from_iter(settings.only.iter().map(|only| only.written.as_str()));
         report.left_out.push((format!("--only {}", written.join(",")), before - faults.len()));
@@ -138,6 +149,16 @@ fn selected(mut faults: Vec<Fault>, settings: &Settings, report: &mut Report) ->
 /// Makes the undisturbed runs. The order gets the settings for all further runs.
 fn learn(pool: &Pool, order: &mut Order, report: &mut Report) -> Result<Vec<Finished>, Setback> {
     let mut lessons = pool.run_all(1, &|_| order.clone())?;
+    // Another program, such as a second search, may have one of the controller's ports.
+    let mut needs_own_network = false;
+    if matches!(flaw(&lessons[0]), Some(Standing::Ended { .. } | Standing::Refused))
+        && pool.settings.jobs > 1
+        && let Ok(apart) = pool.run_all(1, &|_| Order { is_isolated: true, ..order.clone() })
+        && flaw(&apart[0]).is_none()
+    {
+        lessons = apart;
+        needs_own_network = true;
+    }
     if flaw(&lessons[0]).is_some() {
         return Ok(lessons);
     }
@@ -145,8 +166,9 @@ fn learn(pool: &Pool, order: &mut Order, report: &mut Report) -> Result<Vec<Fini
     // The usual time of a stage does not count as recovery, even with half of the patience.
     order.patience += 2 * first.longest_wait.saturating_sub(order.quiet);
     order.quiet = quiet_for(&lessons[0]);
+    order.webhook_ports = Some(first.webhook_ports.intersection(&first.ports).copied().collect());
     let ways = [Sharing::OneNetwork, Sharing::OwnNetworks, Sharing::OneAtATime];
-    let skipped = if pool.settings.jobs == 1 { 2 } else { usize::from(first.listens) };
+    let skipped = if pool.settings.jobs == 1 { 2 } else { usize::from(needs_own_network || !first.ports.is_empty()) };
     for sharing in ways.into_iter().skip(skipped) {
         report.sharing = sharing;
         order.is_isolated = sharing == Sharing::OwnNetworks;
@@ -154,7 +176,8 @@ fn learn(pool: &Pool, order: &mut Order, report: &mut Report) -> Result<Vec<Fini
             pool.run_one_at_a_time();
         }
         let others = pool.run_all(LESSONS - 1, &|position| with_other_seed(order, position + 1));
-        let is_like_the_first = |run: &Finished| flaw(run).is_none() && written(run) == written(&lessons[0]);
+        let is_like_the_first =
+            |run: &Finished| flaw(run).is_none() && run.outcome.written() == lessons[0].outcome.written();
         let is_last = sharing == Sharing::OneAtATime || pool.stopped_by().is_some();
         if is_last || others.as_ref().is_ok_and(|runs| runs.iter().all(is_like_the_first)) {
             lessons.extend(others?);
@@ -168,10 +191,6 @@ pub fn with_other_seed(order: &Order, offset: usize) -> Order {
     Order { seed: order.seed ^ offset as u64, ..order.clone() }
 }
 
-fn written(run: &Finished) -> SortedSet<String> {
-    run.outcome.stages.iter().flat_map(|stage| written_resources(&stage.trace)).collect()
-}
-
 fn stages_of(runs: &[Finished]) -> Vec<&[Played]> {
     runs.iter().map(|run| &run.outcome.stages[..]).collect()
 }
@@ -183,6 +202,8 @@ pub fn flaw(run: &Finished) -> Option<Standing> {
         Some(Standing::Ended { status })
     } else if first == Some(&Difference::Down) {
         Some(Standing::SentNothing)
+    } else if matches!(first, Some(Difference::Refused { .. })) {
+        Some(Standing::Refused)
     } else if matches!(first, Some(Difference::EndlessWrites { .. })) {
         Some(Standing::Restless)
     } else if first.is_some() {

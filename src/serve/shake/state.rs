@@ -60,7 +60,7 @@ impl Ignored {
         self.path.is_none() && fits(&self.object, title)
     }
 
-    fn covers_field(&self, title: &str, path: &str) -> bool {
+    pub(super) fn covers_field(&self, title: &str, path: &str) -> bool {
         let Some(own) = &self.path else { return false };
         fits(&self.object, title) && ["", ".*", "[*"].iter().any(|rest| fits(&format!("{own}{rest}"), path))
     }
@@ -71,6 +71,11 @@ impl Item {
     pub fn site(name: &str, object: Value) -> Item {
         let fields = fields_of(&object, &|_| false);
         Item { plural: "sites".to_owned(), name: name.to_owned(), is_custom: true, fields }
+    }
+
+    /// The first value at a path. It is empty if there is none.
+    pub fn value(&self, path: &str) -> &str {
+        self.fields.get(path).and_then(|values| values.first()).map_or("", String::as_str)
     }
 
     /// The finalizers, if the object is being deleted.
@@ -110,6 +115,18 @@ pub struct State {
 impl State {
     pub fn items(&self) -> Vec<&Item> {
         self.objects.values().map(|tracked| &tracked.item).collect()
+    }
+
+    /// The key and the document of the first object that is wanted.
+    pub fn find(&self, run: &Run, is_wanted: &dyn Fn(&Item) -> bool) -> Option<(Key, Value)> {
+        let (key, _) = self.objects.iter().find(|(_, tracked)| is_wanted(&tracked.item))?;
+        Some((key.clone(), self.served(run.engine.actors.observer().get(key)?)?))
+    }
+
+    /// The plurals of the custom kinds that have the subresource `status`.
+    pub fn kinds_with_status(&self) -> impl Iterator<Item = String> {
+        let customs = self.catalog.resources().iter().filter(|it| it.custom.is_some());
+        customs.filter(|it| it.subresource("status").is_some()).map(|it| it.plural.to_string())
     }
 
     /// Returns whether anything has changed.
@@ -249,6 +266,37 @@ fn remove_preemption_marks(fields: &mut Fields) {
     }
 }
 
+fn path_of_field(parent: &str, name: &str) -> String {
+    if parent.is_empty() { name.to_owned() } else { format!("{parent}.{name}") }
+}
+
+fn path_of_element(list: &str, element: &Value) -> String {
+    format!("{list}[{}]", element["name"].as_str().unwrap_or(element.text("type")))
+}
+
+/// The JSON pointer for a path of [`Fields`].
+pub fn pointer_to(document: &Value, wanted: &str) -> Option<String> {
+    let mut open = vec![(document, String::new(), String::new())];
+    while let Some((value, path, pointer)) = open.pop() {
+        if path == wanted {
+            return Some(pointer);
+        } else if !wanted.starts_with(&path) {
+            continue;
+        }
+        for (name, field) in value.pairs("") {
+            open.push((
+                field,
+                path_of_field(&path, name),
+                format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1")),
+            ));
+        }
+        for (index, element) in value.list("").iter().enumerate() {
+            open.push((element, path_of_element(&path, element), format!("{pointer}/{index}")));
+        }
+    }
+    None
+}
+
 fn add_fields(value: &Value, path: &str, is_node: &dyn Fn(&str) -> bool, fields: &mut Fields) {
     let text = match value {
         Value::Null => return,
@@ -256,15 +304,14 @@ fn add_fields(value: &Value, path: &str, is_node: &dyn Fn(&str) -> bool, fields:
             for (key, field) in inner {
                 let is_prose = key == "message" && path.contains("conditions[");
                 if !BOOKKEEPING.contains(&key.as_str()) && !is_prose {
-                    add_fields(field, format!("{path}.{key}").trim_start_matches('.'), is_node, fields);
+                    add_fields(field, &path_of_field(path, key), is_node, fields);
                 }
             }
             return;
         }
         Value::Array(items) => {
             for item in items {
-                let key = item["name"].as_str().unwrap_or(item.text("type"));
-                add_fields(item, &format!("{path}[{key}]"), is_node, fields);
+                add_fields(item, &path_of_element(path, item), is_node, fields);
             }
             return;
         }
@@ -297,6 +344,15 @@ mod tests {
             first,
             fields(json!({ "at": "2026-01-01T00:00:00Z", "ip": "10.0.0.1", "members": ["a", "b", "b"] }))
         );
+    }
+
+    #[test]
+    fn each_path_leads_back_to_its_value() {
+        let object = json!({ "data": { "a.b/c~": "1", "a": "2" }, "spec": { "containers": [{ "name": "x" }, { "name": "y", "image": "3" }] } });
+        for (path, values) in fields_of(&object, &|_| false) {
+            assert_eq!(object.pointer(&pointer_to(&object, &path).unwrap()), Some(&json!(values[0])), "{path}");
+        }
+        assert_eq!(pointer_to(&object, "spec.containers[x].image"), None);
     }
 
     #[test]

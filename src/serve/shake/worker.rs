@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration as WallDuration;
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, SortedSet};
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim::Run;
 use serde::{Deserialize, Serialize};
@@ -35,6 +35,8 @@ pub struct Order {
     /// The stage at this time waits for all of `patience`, even without a difference.
     pub lingers_at: Option<Duration>,
     pub is_isolated: bool,
+    /// The ports that the controller opens for its webhooks. `None` if they are not known yet.
+    pub webhook_ports: Option<SortedSet<u16>>,
     pub command: Vec<OsString>,
     pub ignored: Vec<Ignored>,
 }
@@ -43,7 +45,7 @@ pub struct Order {
 pub enum Message {
     /// Whether the trial needs a processor from now on.
     Active(bool),
-    Ended(Result<Outcome, Setback>),
+    Ended(Box<Result<Outcome, Setback>>),
 }
 
 /// Why a trial says nothing about the controller.
@@ -76,7 +78,7 @@ pub fn tell(message: &Message) {
 
 /// The main function of the process. The trial writes to this existing folder.
 pub fn work(folder: PathBuf) {
-    tell(&Message::Ended(carry_out(folder)));
+    tell(&Message::Ended(Box::new(carry_out(folder))));
 }
 
 fn carry_out(folder: PathBuf) -> Result<Outcome, Setback> {
@@ -87,12 +89,16 @@ fn carry_out(folder: PathBuf) -> Result<Outcome, Setback> {
     }
     let loaded = order.script.open(order.seed, crate::time_of_day());
     let loaded = loaded.map_err(|errors| Setback::WrongInput(errors[0].to_string()))?;
+    // Without it, only an operator that ignores TMPDIR lacks its certificate.
+    let private_folder = order.script.certificate_folder().map(PathBuf::from);
+    let private_folder = private_folder.filter(|folder| super::network::make_private(folder).is_ok());
     let options = Options {
         port: 0,
         pace: Pace { is_paused: true, ..Pace::default() },
         folder,
         command: order.command.clone(),
         opens_page: false,
+        private_folder,
         checks: Default::default(),
     };
     let result = Rc::new(Cell::new(None));
@@ -144,7 +150,7 @@ fn failures(record: &Record, outcome: &Outcome) -> Vec<Difference> {
     for breach in &record.violations {
         add("the invariants of the cluster hold", breach);
     }
-    if outcome.gap_from.is_some() {
+    if outcome.gap_from.is_some() || outcome.has_drifted {
         // The run has ended early, and its steps may need objects that the controller never made.
         return all;
     }

@@ -13,6 +13,7 @@ use clustersim_scenario::compose::ComposeFiles;
 use clustersim_scenario::custom_kinds::CustomKinds;
 use clustersim_scenario::fitting::{self, NodeDemands};
 use clustersim_scenario::loss::Loss;
+use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source};
 use compose::Project;
@@ -38,6 +39,9 @@ pub struct InputOptions {
     pub kind_files: Vec<String>,
     /// Whether the real controller of a custom kind may connect to the cluster.
     pub has_controllers: bool,
+    /// Manifests that the caller has read. They take the place of an input that is manifests, and
+    /// come before the workload of a scenario.
+    pub files: Vec<ManifestFile>,
     /// Is called with each remark about the import of a dump.
     pub note: Option<fn(&str)>,
 }
@@ -64,7 +68,7 @@ impl InputOptions {
             return plain::load_losing(&source, sets, &self.losses, &kinds);
         };
         let is_cluster = self.cluster.as_deref() == Some(named);
-        let may_be_dump = named != "-" && self.given().all(|option| option == "--lose");
+        let may_be_dump = named != "-" && self.files.is_empty() && self.given().all(|option| option == "--lose");
         match (is_cluster || may_be_dump).then(|| self.import(named)) {
             Some(Ok(source)) => plain::load_losing(&source, &self.all_sets(sets), &self.losses, &kinds),
             Some(Err(errors)) if is_cluster => Err(errors),
@@ -109,6 +113,10 @@ impl InputOptions {
         Plain { named, recursive: self.recursive, namespace, target, losses: &self.losses, kinds }
     }
 
+    fn load_plain(&self, plain: &Plain, sets: &[String]) -> Loads<Loaded> {
+        if self.files.is_empty() { plain.load(sets) } else { plain.load_read(self.files.clone(), sets) }
+    }
+
     /// Reads the input as a scenario or as manifests.
     fn read(&self, named: &str) -> Loads<Content> {
         let kinds = self.kinds()?;
@@ -136,7 +144,8 @@ impl InputOptions {
     /// The nodes that the manifests need, if the stated or the default ones won't do as they are.
     fn fitting_nodes(&self, named: &str, kinds: &CustomKinds, assumptions: &mut Vec<String>) -> Option<Value> {
         let trial = Plain { losses: &[], ..self.plain(named, Target::Nodes { count: 3, size: json!({}) }, kinds) };
-        let objects = Vec::from_iter(trial.load(&self.first_sets).ok()?.plan.manifests().cloned().map(Arc::new));
+        let objects =
+            Vec::from_iter(self.load_plain(&trial, &self.first_sets).ok()?.plan.manifests().cloned().map(Arc::new));
         let demands = NodeDemands { nodes: self.nodes, node_size: self.node_size.as_ref(), grows: false };
         fitting::nodes_beyond_default(&objects, demands, !self.losses.is_empty(), assumptions)
     }
@@ -202,7 +211,8 @@ impl Input {
             Content::Compose(files) => files.load(&sets, &clustersim_base::environment::shell_variable),
             Content::Scenario(source, kinds) => self.load_scenario(source, kinds, sets),
             Content::Manifests { target, kinds, assumptions } => {
-                let mut loaded = self.options.plain(&self.named, target.clone(), kinds).load(&sets)?;
+                let mut loaded =
+                    self.options.load_plain(&self.options.plain(&self.named, target.clone(), kinds), &sets)?;
                 if let Target::Groups(_) = target {
                     let of_room = fitting::assumed_nodes(&loaded.plan);
                     for message in std::iter::once(of_room).chain(assumptions.iter().cloned()) {
@@ -223,7 +233,12 @@ impl Input {
             sets.splice(..0, trace::sets(&source.file, options.nodes, options.node_size.as_ref())?);
             allowed.extend(["--nodes", "--node-size"]);
         }
-        let loaded = plain::load_losing(source, &sets, &options.losses, kinds)?;
+        let loaded = if options.files.is_empty() {
+            plain::load_losing(source, &sets, &options.losses, kinds)?
+        } else {
+            allowed.clear();
+            plain::load_with_set_up(source, &sets, options.files.clone(), kinds)?
+        };
         let Some(option) = options.given().find(|option| !allowed.contains(option)) else { return Ok(loaded) };
         let message = "is for plain manifests, and this is a scenario".to_owned();
         Err(vec![InputError::new(option, None, "", message).expecting("--set 'cluster.nodes[0].count=5'")])

@@ -67,6 +67,7 @@ fn with_defaults(manifest: &Value) -> Option<Object> {
 fn applied_on_the_server(live: &Object, manifest: &Value) -> Option<Value> {
     let kind = live.kind();
     let request = Request {
+        versions: None,
         schema: Schema::of_kind(kind.api_version(), kind.name())?,
         is_custom: false,
         api_version: kind.api_version(),

@@ -4,16 +4,19 @@
 //! and it removes the fields that it listed before, unless another manager owns them too. An update
 //! takes the fields that it changes, and never conflicts.
 //!
-//! Paths are not converted between API versions: an entry of another version counts for the fields
-//! that have the same path in both.
+//! Each entry has the paths of its own API version. So the documents are converted to that version
+//! before they are compared (structured-merge-diff `merge/update.go`).
 
+mod abandoned;
 mod document;
 mod managers;
 mod scale;
 mod set;
 mod shape;
 
-use clustersim_base::Order;
+use std::borrow::Cow;
+
+use clustersim_base::{Order, SortedMap};
 pub use managers::differ_only_in_times;
 pub use scale::{lend_to_scale, take_from_scale};
 use serde_json::{Map, Value};
@@ -34,12 +37,22 @@ const MAX_ANNOTATION_BYTES: usize = 256 << 10;
 const UNOWNED: [&str; 8] =
     ["name", "namespace", "creationTimestamp", "selfLink", "uid", "generation", "managedFields", "resourceVersion"];
 
+/// The API versions of a custom kind.
+pub trait Versions {
+    /// `None` if the kind no longer has this version.
+    fn schema(&self, api_version: &str) -> Option<&Schema>;
+
+    fn convert(&self, document: &Value, api_version: &str) -> Value;
+}
+
 /// The manager of a write, and the resource that it writes to.
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
     pub schema: &'a Schema,
     pub is_custom: bool,
     pub api_version: &'a str,
+    /// `None` if a field has the same path in each version.
+    pub versions: Option<&'a dyn Versions>,
     /// Empty for the object itself.
     pub subresource: &'a str,
     /// The paths that this resource does not write, such as `status` for the object itself.
@@ -149,15 +162,13 @@ pub fn apply(request: &Request, live: Option<&Value>, config: &Value, force: boo
     let mut new = live.clone();
     document::merge(shape, &mut new, config);
     if let Some(previous) = &previous {
-        let mut owned = own.fields.clone();
-        entries.iter().for_each(|entry| owned.add(&entry.fields));
-        remove_abandoned(shape, &mut new, previous.fields.clone(), owned);
+        new = request.without_abandoned(new, previous, entries.iter().chain([&own]));
     }
-    let difference = request.difference(live, &new);
+    let differences = request.differences(&mut entries, live, &new);
     if !force {
-        request.refuse_conflicts(&mut entries, live, &difference.written)?;
+        request.refuse_conflicts(&mut entries, live, &differences)?;
     }
-    dispossess(&mut entries, &difference);
+    request.dispossess(&mut entries, &differences);
     if new == *live {
         own.time = previous.and_then(|previous| previous.time);
     }
@@ -169,6 +180,28 @@ pub fn apply(request: &Request, live: Option<&Value>, config: &Value, force: boo
     }
     Ok(new)
 }
+
+/// Gives the manager the fields that have no owner, if the document has `managedFields`.
+pub fn adopt(request: &Request, document: &mut Value) {
+    let mut entries = managers::read(document);
+    if entries.is_empty() {
+        return;
+    }
+    let mut own =
+        request.entry(true, request.difference(request.api_version, &request.empty(document), document).written);
+    drop_unowned(&mut own.fields);
+    for entry in &entries {
+        own.fields.subtract(&entry.fields);
+    }
+    if let Some(previous) = managers::take(&mut entries, &own) {
+        own.fields.add(&previous.fields);
+    }
+    entries.push(own);
+    managers::write(document, entries);
+}
+
+/// The differences of two documents, by API version.
+type Differences = SortedMap<String, Difference>;
 
 impl Request<'_> {
     fn entry(&self, is_update: bool, fields: Set) -> Entry {
@@ -192,16 +225,42 @@ impl Request<'_> {
         if self.is_custom { Value::Object(Map::new()) } else { Shape::of(self.schema).zero(new) }
     }
 
+    /// The version in which the paths of an entry are read.
+    fn version_of<'e>(&'e self, entry: &'e Entry) -> &'e str {
+        if self.versions.is_some() { &entry.api_version } else { self.api_version }
+    }
+
+    /// `None` if the kind no longer has this version.
+    fn shape_in(&self, api_version: &str) -> Option<Shape<'_>> {
+        match self.versions {
+            Some(versions) if api_version != self.api_version => versions.schema(api_version).map(Shape::of),
+            Some(_) | None => Some(Shape::of(self.schema)),
+        }
+    }
+
+    fn converted<'d>(&self, document: &'d Value, api_version: &str) -> Cow<'d, Value> {
+        match self.versions.zip(document["apiVersion"].as_str()) {
+            Some((versions, own)) if own != api_version => Cow::Owned(versions.convert(document, api_version)),
+            Some(_) | None => Cow::Borrowed(document),
+        }
+    }
+
     fn follow_schema(&self, entries: &mut [Entry]) {
-        entries.iter_mut().for_each(|entry| Shape::of(self.schema).shorten(&mut entry.fields));
+        for entry in entries {
+            if let Some(shape) = self.shape_in(self.version_of(entry)) {
+                shape.shorten(&mut entry.fields);
+            }
+        }
     }
 
     fn drop_ignored(&self, set: &mut Set) {
         self.ignored.iter().for_each(|path| set.cut(path));
     }
 
-    fn difference(&self, old: &Value, new: &Value) -> Difference {
-        let mut difference = compare(Shape::of(self.schema), Some(old), Some(new));
+    fn difference(&self, api_version: &str, old: &Value, new: &Value) -> Difference {
+        let shape = self.shape_in(api_version).unwrap_or(Shape::of(self.schema));
+        let [old, new] = [old, new].map(|document| self.converted(document, api_version));
+        let mut difference = compare(shape, Some(&old), Some(&new));
         for set in [&mut difference.written, &mut difference.removed] {
             set.is_member = false;
             self.drop_ignored(set);
@@ -209,11 +268,34 @@ impl Request<'_> {
         difference
     }
 
+    /// Compares in the version of the request, and in that of each entry. Removes the entries whose
+    /// version is gone.
+    fn differences(&self, entries: &mut Vec<Entry>, old: &Value, new: &Value) -> Differences {
+        entries.retain(|entry| self.shape_in(self.version_of(entry)).is_some());
+        let mut all = Differences::new();
+        for version in entries.iter().map(|entry| self.version_of(entry)).chain([self.api_version]) {
+            if !all.contains_key(version) {
+                all.insert(version.to_owned(), self.difference(version, old, new));
+            }
+        }
+        all
+    }
+
+    /// Takes changed and removed fields from their owners.
+    fn dispossess(&self, entries: &mut [Entry], differences: &Differences) {
+        for entry in entries {
+            let difference = &differences[self.version_of(entry)];
+            entry.fields.subtract(&difference.written);
+            entry.fields.subtract(&difference.removed);
+        }
+    }
+
     fn record_update(&self, entries: &mut Vec<Entry>, old: &Value, new: &Value) {
         self.follow_schema(entries);
-        let difference = self.difference(old, new);
-        dispossess(entries, &difference);
-        let mut own = self.entry(true, difference.written);
+        let mut differences = self.differences(entries, old, new);
+        self.dispossess(entries, &differences);
+        let written = differences.remove(self.api_version).map(|difference| difference.written);
+        let mut own = self.entry(true, written.unwrap_or_default());
         drop_unowned(&mut own.fields);
         if !own.fields.is_empty() {
             if let Some(previous) = managers::take(entries, &own) {
@@ -224,18 +306,20 @@ impl Request<'_> {
         managers::limit_updates(entries);
     }
 
-    fn refuse_conflicts(&self, others: &mut [Entry], live: &Value, written: &Set) -> Result<(), Error> {
-        let mut contested = written.clone();
-        if let Some(inherited) = self.last_applied_fields(live) {
-            contested.subtract(&inherited);
-        }
+    fn refuse_conflicts(&self, others: &mut [Entry], live: &Value, differences: &Differences) -> Result<(), Error> {
+        let inherited = self.last_applied_fields(live).unwrap_or_default();
         others.order_by(|one, other| {
             let [one, other] = [one, other].map(|it| (&it.manager, it.is_update, it.subresource.is_empty()));
             one.cmp(&other)
         });
-        let conflict =
-            |entry: &Entry| Conflict { owner: entry.owner(), paths: contested.intersection(&entry.fields).paths() };
-        let conflicts: Vec<Conflict> = others.iter().map(conflict).filter(|it| !it.paths.is_empty()).collect();
+        let mut conflicts = Vec::new();
+        for entry in others.iter() {
+            let mut contested = differences[self.version_of(entry)].written.intersection(&entry.fields);
+            contested.subtract(&inherited);
+            if !contested.is_empty() {
+                conflicts.push(Conflict { owner: entry.owner(), paths: contested.paths() });
+            }
+        }
         if conflicts.is_empty() { Ok(()) } else { Err(Error::Conflicts(conflicts)) }
     }
 
@@ -251,36 +335,9 @@ impl Request<'_> {
     }
 }
 
-/// Takes changed and removed fields from their owners.
-fn dispossess(entries: &mut [Entry], difference: &Difference) {
-    for entry in entries {
-        entry.fields.subtract(&difference.written);
-        entry.fields.subtract(&difference.removed);
-    }
-}
-
 fn drop_unowned(fields: &mut Set) {
     ["apiVersion", "kind", "metadata"].iter().for_each(|name| fields.release(name));
     UNOWNED.iter().for_each(|name| fields.cut(&["metadata", name]));
-}
-
-/// Removes the fields that the manager has applied `before`, and that are no longer `owned`. A
-/// struct or list goes as a whole, with its defaults, if no manager owns a part of it.
-fn remove_abandoned(shape: Shape, merged: &mut Value, before: Set, owned: Set) {
-    let present = |document: &Value| shape.with_parents(document::paths(shape, document));
-    let all = present(merged);
-    // The paths that vanish with those of `set`.
-    let lost_with = |set: &Set| {
-        let (mut rest, mut lost) = (merged.clone(), all.clone());
-        document::remove(shape, &mut rest, set);
-        lost.subtract(&present(&rest));
-        lost
-    };
-    let before = shape.with_parents(before);
-    let mut unowned = lost_with(&before);
-    unowned.subtract(&shape.with_parents(owned));
-    let abandoned = lost_with(&unowned).intersection(&before);
-    document::remove(shape, merged, &abandoned);
 }
 
 /// Keeps the annotation of client-side apply current, so that a user can return to it.

@@ -10,7 +10,16 @@ use crate::patch::tests::random;
 
 fn request<'a>(manager: &'a str, now: &'a str) -> Request<'a> {
     let schema = Schema::of_kind("v1", "Pod").expect("the table has Pod");
-    Request { schema, is_custom: false, api_version: "v1", subresource: "", ignored: &[&["status"]], manager, now }
+    Request {
+        schema,
+        is_custom: false,
+        api_version: "v1",
+        versions: None,
+        subresource: "",
+        ignored: &[&["status"]],
+        manager,
+        now,
+    }
 }
 
 /// Some of three names, in any order.

@@ -189,6 +189,12 @@ impl Check<'_> {
             } else if !is_known && !self.write.kind.is_custom() {
                 let why = "name is neither a standard finalizer name nor is it fully qualified";
                 self.found.invalid(format!("{path}[{number}]"), name, why);
+            } else if !is_known && self.write.stored.is_none_or(|old| old.list(path).iter().all(|it| it != name)) {
+                let with_path = if name.contains('.') { " including a path (/)" } else { "" };
+                self.warnings.push(format!(
+                    "{path}: {name:?}: prefer a domain-qualified finalizer name{with_path} to avoid accidental \
+                     conflicts with other finalizer writers"
+                ));
             }
         }
         let has_both = ["orphan", "foregroundDeletion"].iter().all(|name| finalizers.iter().any(|it| it == name));

@@ -7,6 +7,8 @@ use clustersim_base::Name;
 use clustersim_fields::{Schema, custom};
 use clustersim_objects::kinds::data::definition::open_api;
 use clustersim_objects::{Definition, Object};
+use clustersim_protocol::wire::ApiError;
+use clustersim_protocol::wire::api::Reason;
 use serde_json::{Value, json};
 
 use super::built_in::{ALL_VERBS, storage, subresource};
@@ -30,8 +32,8 @@ pub struct Custom {
     /// The index in `spec.versions`.
     nth: usize,
     api_version: Name,
-    /// Built on first use, because the schemas of some definitions have a megabyte.
-    schema: OnceLock<Schema>,
+    /// Those of all versions. Each is built on first use, because some have a megabyte.
+    schemas: Arc<[OnceLock<Schema>]>,
 }
 
 /// An element of `additionalPrinterColumns`.
@@ -79,14 +81,22 @@ impl Custom {
     pub(crate) fn storage_version(&self) -> Name {
         let definition = self.definition();
         let storage = definition.versions().iter().find(|version| version["storage"] == true);
-        match storage.filter(|_| definition.spec["conversion"]["strategy"] != "Webhook") {
+        match storage.filter(|_| !definition.has_conversion_webhook()) {
             Some(version) => format!("{}/{}", definition.group(), text(&version["name"])).into(),
             None => self.api_version.clone(),
         }
     }
 
     pub(super) fn schema(&self) -> &Schema {
-        self.schema.get_or_init(|| custom::structure(self.open_api()))
+        self.schemas[self.nth].get_or_init(|| custom::structure(self.open_api()))
+    }
+
+    /// The schema of any version, served or not.
+    pub(crate) fn schema_in(&self, api_version: &str) -> Option<&Schema> {
+        let (_, name) = api_version.split_once('/')?;
+        let (version, schema) =
+            self.definition().versions().iter().zip(&*self.schemas).find(|(it, _)| it["name"] == name)?;
+        Some(schema.get_or_init(|| custom::structure(open_api(version))))
     }
 
     /// Turns a stored document into the one that clients of this version see. As upstream, the
@@ -106,6 +116,18 @@ impl Custom {
     }
 }
 
+impl Resource {
+    /// Fails for an object that is stored in a version which its definition no longer has.
+    pub fn check_readable(&self, object: &Object) -> Result<(), ApiError> {
+        let (Some(custom), Object::Data(data)) = (&self.custom, object) else { return Ok(()) };
+        if custom.definition().version(&data.api_version).is_some() {
+            return Ok(());
+        }
+        let why = format!("request to convert CR from an invalid group/version: {}", data.api_version);
+        Err(ApiError::new(Reason::InternalError, why))
+    }
+}
+
 /// The served versions of a definition. It has none until it is established.
 pub(super) fn resources(release: KubernetesVersion, object: &Object) -> Vec<Resource> {
     let Some(definition) = Definition::of(object) else { return Vec::new() };
@@ -114,6 +136,7 @@ pub(super) fn resources(release: KubernetesVersion, object: &Object) -> Vec<Reso
     let names = &definition.status["acceptedNames"];
     let list = |field: &str| elements(&names[field]).iter().filter_map(Value::as_str).map(Name::new).collect();
     let served = definition.versions().iter().enumerate().filter(|(_, version)| version["served"] == true);
+    let schemas: Arc<[OnceLock<Schema>]> = definition.versions().iter().map(|_| OnceLock::new()).collect();
     let resource = |(nth, version): (usize, &Value)| {
         let api_version = Name::from(format!("{}/{}", definition.group(), text(&version["name"])));
         let parts = ["status", "scale"].into_iter().filter(|part| version["subresources"][part].is_object());
@@ -126,7 +149,7 @@ pub(super) fn resources(release: KubernetesVersion, object: &Object) -> Vec<Reso
             object: object.clone(),
             nth,
             api_version: api_version.clone(),
-            schema: OnceLock::new(),
+            schemas: schemas.clone(),
         };
         Resource {
             release,

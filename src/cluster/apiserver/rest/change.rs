@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use clustersim_base::{Revision, Time};
+use clustersim_fields::apply::Versions;
 use clustersim_objects::intake::paths::{part, put, take};
 use clustersim_objects::intake::{Intake, complete};
-use clustersim_objects::kinds::data::definition::not_simulated;
 use clustersim_objects::meta::{CORRECTIONS, MANAGED_FIELDS};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::validation::{NOT_NEGATIVE, Violation};
-use clustersim_objects::{Object, Stored};
+use clustersim_objects::{Edition, Object, Stored};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Part, Reason, Verb};
 use clustersim_protocol::wire::submission::{Change, Submission};
@@ -23,7 +23,9 @@ use crate::write::{self, Outcome};
 
 impl SubmittedWrite {
     fn writer(&self, now: Time) -> Writer<'_> {
-        Writer { resource: &self.resource, part: self.part, manager: &self.manager, now }
+        let conversions = self.conversions.as_ref().filter(|_| self.edition >= Edition::Fourth);
+        let versions = conversions.map(|conversions| conversions as &dyn Versions);
+        Writer { resource: &self.resource, part: self.part, manager: &self.manager, now, versions }
     }
 
     /// The create that a replace or an apply becomes if its object is absent. `None` if it fails
@@ -210,7 +212,6 @@ impl SubmittedWrite {
         self.violations = reading.violations;
         self.flawed = (!self.violations.is_empty()).then(|| document.clone());
         self.warnings.extend(reading.warnings.into_iter().chain(reading.unevaluated));
-        self.warnings.extend(self.resource.custom.iter().filter_map(|it| not_simulated(it.definition().spec)));
         let Some(mut object) = reading.object else {
             let (group, name) = (self.resource.kind.group(), document.text("metadata.name"));
             return Err(errors::invalid(group, &self.resource.kind_name, name, self.violations.clone()));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use clustersim_base::Time;
-use clustersim_fields::apply::{self, Conflict, Request};
+use clustersim_fields::apply::{self, Conflict, Request, Versions};
 use clustersim_fields::{Flaw, Schema, Violations, patch};
 use clustersim_objects::meta::{CORRECTIONS, MANAGED_FIELDS};
 use clustersim_objects::{Kind, Object};
@@ -24,6 +24,8 @@ pub struct Writer<'a> {
     pub part: Part,
     pub manager: &'a str,
     pub now: Time,
+    /// `None` unless the kind is a custom one.
+    pub versions: Option<&'a dyn Versions>,
 }
 
 impl Writer<'_> {
@@ -54,6 +56,9 @@ impl Writer<'_> {
         if !meta[MANAGED_FIELDS].is_null() {
             return Err(ApiError::new(Reason::BadRequest, "metadata.managedFields must be nil"));
         }
+        let is_of_controller = self.part == Part::Status && self.resource.kind.is_workload();
+        let owned = live.filter(|_| is_of_controller).map(|live| self.with_owned_status(live));
+        let live = owned.as_ref().or(live);
         apply::apply(&self.request(&seconds(self.now)), live, config, force).map_err(|error| match error {
             apply::Error::Conflicts(conflicts) => conflict_error(&conflicts),
             apply::Error::Mismatch(errors) => {
@@ -74,17 +79,27 @@ impl Writer<'_> {
 
     /// Shows the owners of the replicas in the `Scale` that a write will change.
     pub fn lend_to_scale(&self, parent: &Value, scale: &mut Value) {
-        apply::lend_to_scale(parent, &self.replicas_path(), scale);
+        apply::lend_to_scale(parent, &|version| self.replicas_path(version), scale);
     }
 
     /// Records the owners of the replicas after a write to the `Scale`.
     pub fn take_from_scale(&self, parent: &mut Value, scale: &Value) {
-        apply::take_from_scale(parent, &self.replicas_path(), scale);
+        apply::take_from_scale(parent, &|version| self.replicas_path(version), scale);
     }
 
-    fn replicas_path(&self) -> Vec<&str> {
-        let custom = self.resource.custom.as_ref().and_then(|custom| custom.scale.as_ref());
-        custom.map_or(".spec.replicas", |paths| &paths.spec_replicas).split('.').skip(1).collect()
+    fn replicas_path(&self, api_version: &str) -> Option<&str> {
+        let Some(custom) = &self.resource.custom else { return Some(".spec.replicas") };
+        custom.definition().version(api_version)?["subresources"]["scale"]["specReplicasPath"].as_str()
+    }
+
+    /// Simulated controllers write a status too often to record that. So they get the unowned
+    /// fields of a workload's status when a client applies it.
+    fn with_owned_status(&self, live: &Value) -> Value {
+        let mut live = live.clone();
+        let now = seconds(self.now);
+        let ignored: &[&[&str]] = &[&["spec"], &["metadata"]];
+        apply::adopt(&Request { manager: SIMULATED, ignored, ..self.request(&now) }, &mut live);
+        live
     }
 
     /// The `apiVersion` and `kind` of the documents.
@@ -118,7 +133,8 @@ impl Writer<'_> {
             Part::Finalize => ("finalize", &[&["status"]]),
         };
         let (schema, (api_version, _)) = (self.schema(), self.names());
-        Request { schema, is_custom, api_version, subresource, ignored, manager: self.manager, now }
+        let versions = self.versions.filter(|_| is_custom);
+        Request { schema, is_custom, api_version, versions, subresource, ignored, manager: self.manager, now }
     }
 }
 
@@ -154,6 +170,7 @@ pub fn attributed(now: Time, verb: &Verb, old: &Object, mut outcome: Outcome) ->
         schema: schema_of(old.kind()),
         is_custom: old.kind().is_custom(),
         api_version: old.kind().api_version(),
+        versions: None,
         subresource: if *part == Part::Scale { "scale" } else { "" },
         ignored: &[&["status"], &["metadata", CORRECTIONS]],
         manager: SIMULATED,

@@ -10,7 +10,7 @@
 //! field, `exact` keeps the values that the object cannot hold, `storage` counts generations, and
 //! `errors` gives violations the paths and the order of a real server. `view` is the way back.
 //! `custom` has the further steps of definitions and custom objects, and `options` the bodies of
-//! deletions, evictions and bindings.
+//! deletions, evictions and bindings. `versions` converts custom objects for their managers.
 
 mod change;
 mod custom;
@@ -22,6 +22,7 @@ mod mutated;
 mod options;
 pub(crate) mod pod_parts;
 mod storage;
+mod versions;
 mod view;
 
 use std::sync::Arc;
@@ -38,6 +39,7 @@ pub use custom::check_scale;
 pub use errors::invalid;
 pub use options::check_delete_options;
 use serde_json::Value;
+pub(crate) use versions::Conversions;
 pub(crate) use view::{in_other_version, scale_of, shown, whole};
 pub use view::{scale_view, view};
 
@@ -70,6 +72,8 @@ pub(crate) struct SubmittedWrite {
     flawed: Option<Value>,
     /// Whether the document of a replace has its `managedFields` already.
     keeps_managers: bool,
+    /// Only for a custom object.
+    pub conversions: Option<Conversions>,
 }
 
 impl ApiServer {
@@ -90,6 +94,7 @@ impl ApiServer {
 impl SubmittedWrite {
     fn new(resource: Resource, submission: &Submission) -> SubmittedWrite {
         SubmittedWrite {
+            conversions: resource.custom.clone().map(Conversions::new),
             resource,
             part: submission.part,
             manager: submission.manager.clone(),
@@ -142,11 +147,20 @@ impl SubmittedWrite {
         verb: &Verb,
         current: &Stored,
     ) -> Result<Outcome, ApiError> {
+        if self.edition >= Edition::Fourth {
+            self.resource.check_readable(&current.object)?;
+        }
         if let Verb::Submit(submission) = verb {
             return self.change(specs, now, submission, current);
         }
         if let Verb::Delete { key, options } = verb {
-            return storage::delete(&self.resource, now, key, options, self.policy, current);
+            let mut outcome = storage::delete(&self.resource, now, key, options, self.policy, current)?;
+            if let Outcome::Put(marked) = &mut outcome
+                && self.resource.custom.as_ref().is_some_and(|custom| !custom.definition().has_conversion_webhook())
+            {
+                self.set_storage_version(Arc::make_mut(marked));
+            }
+            return Ok(outcome);
         }
         let mut outcome = write::mutate(specs, now, verb, current)?;
         if let (Outcome::Put(bound), false) = (&mut outcome, self.annotations.is_empty()) {

@@ -20,6 +20,7 @@ pub mod etcdctl;
 mod order;
 mod replace;
 mod resize;
+mod submit;
 mod taint;
 
 use std::sync::Arc;
@@ -39,6 +40,7 @@ use resize::ResizeStage;
 pub use add::Addition;
 pub use drain::Drain;
 pub use replace::{NodePair, Replacement};
+pub use submit::RealWebhooks;
 pub use taint::TaintChange;
 
 /// The number in facts about the workload that is applied at the start, which is not a step.
@@ -193,6 +195,8 @@ struct Task {
     is_ordered: bool,
     /// A request was repeated because its answer was lost. The first one may have taken effect.
     is_repeated: bool,
+    /// Why the last write has to be repeated.
+    refusal: Option<Box<ApiError>>,
     /// When the task continues; `NEVER` while it waits for answers and once it is finished.
     next: Time,
     /// Number of requests without an answer.
@@ -245,6 +249,7 @@ impl Task {
             has_failed: false,
             is_ordered: false,
             is_repeated: false,
+            refusal: None,
             found: None,
             next: at,
             waiting: 0,
@@ -275,6 +280,7 @@ pub struct Operator {
     /// The last applied manifest of each object.
     applied: Map<Key, Arc<Object>>,
     order: StepOrder,
+    webhooks: RealWebhooks,
     outputs: Vec<SessionOutput<Token>>,
 }
 
@@ -295,13 +301,31 @@ impl Operator {
         }
         let due = tasks.iter().enumerate().map(|(number, task)| (task.next, number)).collect();
         let session = Session::new(config, stream).for_commands(start + BOOT);
-        Operator { session, tasks, due, applied: Map::default(), order: StepOrder::default(), outputs: Vec::new() }
+        Operator {
+            session,
+            tasks,
+            due,
+            applied: Map::default(),
+            order: StepOrder::default(),
+            webhooks: RealWebhooks::None,
+            outputs: Vec::new(),
+        }
     }
 
     /// Remembers manifests that were applied before the run began.
     pub fn having_applied(mut self, manifests: &[Arc<Object>]) -> Operator {
         self.applied = manifests.iter().map(|object| (object.key(), object.clone())).collect();
         self
+    }
+
+    pub fn meeting(mut self, webhooks: RealWebhooks) -> Operator {
+        self.webhooks = webhooks;
+        self
+    }
+
+    /// The failure for which a step is still repeating its write.
+    pub fn refusal(&self, step: u32) -> Option<&ApiError> {
+        self.tasks.iter().find(|task| task.step == Some(step) && task.stage.is_write())?.refusal.as_deref()
     }
 
     /// Lets a step without a time begin.
@@ -443,22 +467,30 @@ impl Operator {
             self.evicted(now, number, pod, &result, out);
             return;
         }
-        // The workload may bring its own webhook, whose pods are still starting.
-        let awaits_webhook =
-            |error: &ApiError| error.reason == Reason::WebhookFailed && task.role == StepRole::Workload;
+        // The workload may bring its own webhook, whose pods are still starting. A real one may be
+        // down for a while.
+        let is_patient = task.role == StepRole::Workload || self.webhooks != RealWebhooks::None;
+        let awaits_webhook = |error: &ApiError| error.reason == Reason::WebhookFailed && is_patient;
         if let Err(error) = &result
             && (is_passing(error) || awaits_webhook(error))
         {
             // The write may have succeeded all the same; the next read will show it.
             task.written = false;
             task.is_repeated = true;
+            task.refusal = Some(Box::new(error.clone()));
             task.next = now + POLL;
             return;
         }
         match (&task.stage, &task.action, result) {
             (Stage::Apply { nth }, Action::Apply(objects), result) => {
                 let object = &objects[*nth];
+                let is_submitted = self.webhooks == RealWebhooks::Known
+                    && task.role != StepRole::Workload
+                    && object.kind().is_custom();
                 let verb = match result {
+                    Ok(_) | Err(ApiError { reason: Reason::NotFound, .. }) if is_submitted && !task.written => {
+                        submit::applying(object, self.applied.get(&object.key()).map(|last| &**last), result.is_ok())
+                    }
                     // The read found the object, or found that it doesn't exist.
                     Ok(Reply::Object(live)) if live.key == object.key() && !task.written => {
                         match apply::updated(object, self.applied.get(&live.key).map(|last| &**last), &live) {

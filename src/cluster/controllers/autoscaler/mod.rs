@@ -18,6 +18,7 @@ mod limits;
 pub mod metrics;
 mod replicas;
 mod rows;
+mod target;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
@@ -37,6 +38,7 @@ use endpoints::Endpoints;
 use limits::Memory;
 use metrics::{MetricSources, MetricsPipeline};
 use replicas::Settings;
+use target::Target;
 
 use super::{Answers, Controller, Items, Requests, SyncResult, decided};
 
@@ -131,7 +133,7 @@ impl AutoscalerController {
     ) -> ScaleDecision {
         let autoscaler = autoscaler(stored);
         let measured = self.measure(autoscaler, pods, cache, now);
-        let problem = rivals(autoscaler, cache);
+        let problem = rivals(autoscaler, cache).or_else(|| Target::of(autoscaler, cache)?.lacks_selector(cache));
         let behavior = autoscaler.spec.behavior.as_ref().filter(|_| self.has_tolerances);
         let settings = &behavior.map_or(self.settings, |behavior| self.settings.with_tolerances_of(behavior));
         let view = View { autoscaler, size, pods, measured: &measured, problem, settings, now };
@@ -148,8 +150,11 @@ impl AutoscalerController {
         out: &mut Requests<Key>,
     ) -> SyncResult<HpaWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
-        let desired = target.object.workload().map_or(0, |workload| workload.replicas);
-        let size = ScaleSize { desired, observed: target.object.observed_replicas().unwrap_or(0) };
+        let Some(found) = Target::of(autoscaler(stored), cache) else { return self.finish(now, key, 1, out) };
+        let size = match found.size(&target.object) {
+            Ok(size) => size,
+            Err(why) => return self.no_size(now, stored, &why, cache, out),
+        };
         let mut state = self.states.remove(key).unwrap_or_else(|| State::new(size, now));
         // The syncs that were skipped would have made the same proposal as the last one.
         if let Some((_, last)) =
@@ -158,7 +163,7 @@ impl AutoscalerController {
             state.memory.propose(now - PERIOD, last);
         }
         state.size = size;
-        let decision = self.decide(stored, (&pods_of(&target.key, cache), size), cache, &mut state.memory, now);
+        let decision = self.decide(stored, (&found.pods(cache), size), cache, &mut state.memory, now);
         let rows = rows::metric_facts(autoscaler(stored), &decision, size);
         if rows != state.recorded {
             for what in &rows {
@@ -172,7 +177,7 @@ impl AutoscalerController {
             None => self.write_status(now, key, decision.status, cache, out),
             Some((wanted, reason)) => {
                 out.record(decided(Subject::Object(key.clone()), format!("New size: {wanted}; reason: {reason}")));
-                send_size(target, *wanted, out);
+                out.send(found.resized(target, *wanted));
                 SyncResult::Await(HpaWait::Scaling { decision: Box::new(decision), tries: 1 })
             }
         }
@@ -227,8 +232,11 @@ impl AutoscalerController {
     /// The number of the next sync that may change something, counted from 1.
     fn idle_syncs(&mut self, now: Time, stored: &Stored, cache: &Cache) -> u64 {
         let Some(state) = self.states.get(&stored.key) else { return 1 };
-        let Some(target) = autoscaler(stored).target() else { return 1 };
-        let pods = pods_of(&target, cache);
+        // A custom object may change its size without a change of its pods.
+        let Some(target) = Target::of(autoscaler(stored), cache).filter(|it| !it.key.kind().is_custom()) else {
+            return 1;
+        };
+        let pods = target.pods(cache);
         let mut memory = state.memory.clone();
         let most = state.patience.min(self.longest_sleep);
         let changes = |count: &u64| {
@@ -311,9 +319,9 @@ impl Controller for AutoscalerController {
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<HpaWait> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let reference = &autoscaler(stored).spec.scale_target_ref;
-        match autoscaler(stored).target() {
+        match Target::of(autoscaler(stored), cache) {
             Some(target) => {
-                out.send(Verb::Get { key: target, fresh: true });
+                out.send(Verb::Get { key: target.key, fresh: true });
                 SyncResult::Await(HpaWait::Reading)
             }
             None => {
@@ -354,9 +362,8 @@ impl Controller for AutoscalerController {
                         }
                     }
                     Err(error) if error.reason == Reason::Conflict && tries < TRIES => {
-                        let target = autoscaler(stored).target();
-                        if let Some(target) = target {
-                            out.send(Verb::Get { key: target, fresh: true });
+                        if let Some(target) = Target::of(autoscaler(stored), cache) {
+                            out.send(Verb::Get { key: target.key, fresh: true });
                             return SyncResult::Await(HpaWait::Rereading { decision, tries });
                         }
                     }
@@ -371,8 +378,8 @@ impl Controller for AutoscalerController {
                 self.write_status(now, key, decision.status, cache, out)
             }
             HpaWait::Rereading { decision, tries } => match (answers.object(0), &decision.rescale) {
-                (Some(target), Some((wanted, _))) => {
-                    send_size(target, *wanted, out);
+                (Some(target), Some((wanted, _))) if let Some(found) = Target::of(autoscaler(stored), cache) => {
+                    out.send(found.resized(target, *wanted));
                     SyncResult::Await(HpaWait::Scaling { decision, tries: tries + 1 })
                 }
                 _ => self.finish(now, key, 1, out),
@@ -384,14 +391,6 @@ impl Controller for AutoscalerController {
 
 fn autoscaler(stored: &Stored) -> &HorizontalPodAutoscaler {
     stored.object.as_horizontal_pod_autoscaler().expect("the keys of this controller are those of its kind")
-}
-
-/// The pods that the selector of a workload matches, including those of an update.
-fn pods_of<'a>(target: &Key, cache: &'a Cache) -> Vec<&'a Pod> {
-    let workload = cache.get(target).and_then(|stored| stored.object.workload());
-    let Some(selector) = workload.and_then(|workload| workload.selector) else { return Vec::new() };
-    let pods = cache.pods_selected(target.namespace(), selector.required(), |labels| selector.matches(labels));
-    pods.into_iter().filter_map(|(_, stored)| stored.object.as_pod()).collect()
 }
 
 /// Refuses to scale a workload that several autoscalers have as their target.
@@ -444,13 +443,6 @@ fn measure(pipeline: &MetricsPipeline, metric: &Metric, pods: &[&Pod], now: Time
 
 const NO_METRICS_SERVER: &str = "unable to fetch metrics from resource metrics API: the server could not find the \
                                  requested resource (get pods.metrics.k8s.io)";
-
-/// Writes the number of pods of a workload, if it has not changed since it was read.
-fn send_size(target: &Stored, replicas: u64, out: &mut Requests<Key>) {
-    let mut object = Object::clone(&target.object);
-    object.scale(replicas);
-    out.send(Verb::Update { object: Arc::new(object), part: Part::Scale, revision: Some(target.revision) });
-}
 
 fn warn(stored: &Stored, notices: &[ScaleWarning], out: &mut Requests<Key>) {
     for ScaleWarning { reason, message } in notices {

@@ -5,7 +5,7 @@
 //! As upstream, only changes of pods and budgets trigger an update. After a workload is scaled, the
 //! new replica count takes effect when a pod is created or deleted.
 //!
-//! Not modelled: removal of stale `DisruptionTarget` conditions, owners without behaviour.
+//! Not modelled: removal of stale `DisruptionTarget` conditions.
 //!
 //! Invariant: the stored pods of a budget are those that a scan of its namespace with its selector
 //! would find, and its census counts them.
@@ -25,6 +25,7 @@ use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::api::{Part, Verb};
 
+use super::custom_scale::CustomKind;
 use super::{Controller, Items, Requests, SyncResult};
 
 /// An evicted pod counts as healthy again if its deletion has not been observed after this time
@@ -163,6 +164,9 @@ fn expected_scale(census: &Census, namespace: &str, cache: &Cache) -> Option<u64
 
 /// The UID and the replicas of the last workload in a chain of owners.
 fn top_level_scale(owner: &OwnerReference, namespace: &str, cache: &Cache) -> Option<(Uid, u64)> {
+    if owner.key(namespace).is_none() {
+        return custom_scale(owner, namespace, cache)?.ok().map(|replicas| (owner.uid.clone(), replicas));
+    }
     let mut owner = owner;
     loop {
         let object = &cache.get(&owner.key(namespace)?)?.object;
@@ -181,8 +185,18 @@ fn top_level_scale(owner: &OwnerReference, namespace: &str, cache: &Cache) -> Op
     }
 }
 
+/// The replicas of a custom owner, or why it has none. `None` if there is no such object.
+fn custom_scale(owner: &OwnerReference, namespace: &str, cache: &Cache) -> Option<Result<u64, String>> {
+    let kind = CustomKind::find(cache, &owner.api_version, &owner.kind)?;
+    let stored = cache.get(&kind.key(namespace, &owner.name)).filter(|it| it.object.meta().uid == owner.uid)?;
+    Some(kind.scale(&stored.object).map(|scale| scale.desired))
+}
+
 /// The message for a budget whose [`expected_scale`] is unknown.
-fn why_uncounted(census: &Census, namespace: &str) -> String {
+fn why_uncounted(census: &Census, namespace: &str, cache: &Cache) -> String {
+    if let Some(why) = census.owners.values().find_map(|(owner, _)| custom_scale(owner, namespace, cache)?.err()) {
+        return why;
+    }
     let mut kinds = census.owners.values().filter_map(|(owner, _)| Some(owner.key(namespace)?.kind()));
     match kinds.find(|kind| kind.is_workload() && !kind.is_scalable()) {
         Some(kind) => format!("{}.{} does not implement the scale subresource", kind.names().plural, kind.group()),
@@ -220,7 +234,7 @@ fn status<'a>(
     let Some((expected, desired)) =
         counts(&budget.spec, census.pods as u64, || expected_scale(census, &budget.meta.namespace, cache))
     else {
-        status.fail_safe(why_uncounted(census, &budget.meta.namespace), now);
+        status.fail_safe(why_uncounted(census, &budget.meta.namespace, cache), now);
         return (status, None);
     };
     status.observed_generation = budget.meta.generation;

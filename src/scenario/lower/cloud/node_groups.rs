@@ -105,7 +105,7 @@ impl Lowering<'_> {
         config.deployment = self.autoscaler_deployment(&written.deployment, &at(PATH, "deployment"));
         self.total(&written.cores_total, "coresTotal", &mut config.totals.cores);
         self.total(&written.memory_total, "memoryTotal", &mut config.totals.gibibytes);
-        if written.groups.is_empty() && !self.has_other_nodes {
+        if written.groups.is_empty() && !self.needs_no_nodes {
             self.error(PATH, "the autoscaler has no node group".to_owned(), |error| {
                 error.expecting("for example \"groups\": { \"worker\": { \"min\": 1, \"max\": 10 } }")
             });

@@ -18,12 +18,16 @@ use crate::lower::{Lowering, at};
 const DENIALS: [Reason; 4] = [Reason::BadRequest, Reason::Forbidden, Reason::Invalid, Reason::TooManyRequests];
 
 impl Lowering<'_> {
-    pub fn admission(&mut self, written: &[file::WebhookBehaviour], plan: &Plan) -> Premises {
+    pub fn admission(&mut self, scenario: &file::Scenario, plan: &Plan) -> Premises {
         let mut premises = Premises { release: plan.release(), ..Premises::default() };
-        let webhooks: Vec<Webhook> = plan.manifests().flat_map(Webhook::all_of).collect();
+        for (service, port) in scenario.served.iter().flat_map(|served| &served.webhooks) {
+            premises.local_services.0.insert(service.clone(), port.get());
+        }
+        let webhooks = plan.manifests().flat_map(Webhook::all_of);
+        let webhooks = Vec::from_iter(webhooks.filter(|webhook| !premises.is_local(webhook)));
         let refused = self.refused_objects.iter().flat_map(|object| Webhook::all_of(object));
         let named = Vec::from_iter(plan.manifests().flat_map(Webhook::all_of).chain(refused));
-        for (index, behaviour) in written.iter().enumerate() {
+        for (index, behaviour) in scenario.webhooks.iter().enumerate() {
             premises.behaviours.push(self.webhook_behaviour(behaviour, &format!("webhooks[{index}]"), &named));
         }
         premises.define(plan.manifests());

@@ -167,7 +167,7 @@ impl Lowering<'_> {
     }
 
     fn worker_groups(&mut self, groups: &[NodeGroup], is_etcd_only: bool, disk: &MachineDisk, bandwidth: u64) {
-        if groups.is_empty() && !is_etcd_only && !self.has_other_nodes && self.types.is_none() {
+        if groups.is_empty() && !is_etcd_only && !self.needs_no_nodes && self.types.is_none() {
             self.error("cluster.nodes", "the cluster has no nodes".to_owned(), |error| {
                 error.expecting("at least one group of nodes")
             });

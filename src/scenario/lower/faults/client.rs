@@ -1,6 +1,6 @@
 use clustersim_base::Duration;
 use clustersim_manifest::Concern;
-use clustersim_simulator::engine::plan::{ClientTrouble, Mishap};
+use clustersim_simulator::engine::plan::{ClientTrouble, Mishap, Strikes};
 use serde_json::json;
 
 use super::{Draft, Written};
@@ -14,7 +14,17 @@ impl Written for ClientTrouble {
         &["{ at: 4m, client: { meets: kill, request: { verb: create, resource: pods } } }"];
 
     fn lower(form: &ClientTrouble, path: &str, _lasts: Option<Duration>, scenario: &mut Lowering<'_>) -> Vec<Draft> {
-        if form.meets == Mishap::Downtime {
+        let is_of_object = form.meets.strikes() == Strikes::AtRest;
+        let has_field = form.object.as_ref().is_some_and(|object| object.field.is_some());
+        if form.object.is_some() != is_of_object || has_field != (form.meets == Mishap::EditedObject) {
+            scenario.error(path, format!("the field \"object\" does not suit {}", json!(form.meets)), |error| {
+                error.expecting(
+                    "{ resource, name } with deletedObject, { resource, name, field } with editedObject, or none",
+                )
+            });
+        } else if is_of_object {
+            scenario.warn(Concern::Other, path, "only sim shake changes the objects of a controller".to_owned());
+        } else if form.meets == Mishap::Downtime {
             scenario.warn(Concern::Other, path, "only sim shake keeps a client down".to_owned());
         } else if form.on.is_none() {
             scenario.error(path, "lacks the field \"request\"".to_owned(), |error| {

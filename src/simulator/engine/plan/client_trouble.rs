@@ -15,12 +15,15 @@ use super::Target;
 pub struct ClientTrouble {
     /// The failure that the client gets.
     pub meets: Mishap,
-    /// The request that fails. Only `downtime` needs none.
+    /// The request that fails. `downtime` needs none, and the faults of objects have none.
     #[serde(rename = "request", default, skip_serializing_if = "Option::is_none")]
     pub on: Option<ClientRequest>,
     /// With `staleRestart`: how old the cache is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<StaleCache>,
+    /// With `deletedObject` and `editedObject`: the object that another client changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub object: Option<Box<ManagedObject>>,
 }
 
 /// What can happen to a request.
@@ -49,6 +52,10 @@ pub enum Mishap {
     /// Only in `sim shake`. Like `kill`, but the controller stays down during the steps up to the
     /// fault's end. Without a request, it is killed before the steps at the fault's time.
     Downtime,
+    /// Only in `sim shake`. When the controller is at rest, another client deletes an object.
+    DeletedObject,
+    /// Only in `sim shake`. When the controller is at rest, another client changes a field.
+    EditedObject,
 }
 
 /// The moment at which a mishap strikes.
@@ -57,6 +64,8 @@ pub enum Strikes {
     BeforeRequest,
     AfterRequest,
     AtEvent,
+    /// It needs no request.
+    AtRest,
 }
 
 /// One request of an outside client.
@@ -92,6 +101,34 @@ pub enum ClientVerb {
     Delete,
 }
 
+/// An object that a controller has created.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct ManagedObject {
+    /// The plural, as in a Role.
+    pub resource: String,
+    /// `NAME`, or `NAMESPACE/NAME` outside of "default". `*` stands for any text.
+    pub name: String,
+    /// With `editedObject`: the path of a string or a number, such as `spec.replicas` or
+    /// `spec.template.spec.containers[web].image`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub field: Option<String>,
+}
+
+impl ClientTrouble {
+    /// A trouble without a request or an object.
+    pub fn new(meets: Mishap) -> ClientTrouble {
+        ClientTrouble { meets, on: None, stale: None, object: None }
+    }
+}
+
+impl ManagedObject {
+    /// `PLURAL/NAME`
+    pub fn title(&self) -> String {
+        format!("{}/{}", self.resource, self.name)
+    }
+}
+
 /// The last change that a stale cache has. Changes of only a status or of metadata don't count.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -108,6 +145,7 @@ impl Mishap {
             Mishap::TooManyRequests | Mishap::InternalError | Mishap::Conflict => Strikes::BeforeRequest,
             Mishap::Kill | Mishap::LostAnswer | Mishap::StaleRestart | Mishap::Downtime => Strikes::AfterRequest,
             Mishap::LateEvents | Mishap::CutWatch | Mishap::ExpiredWatch => Strikes::AtEvent,
+            Mishap::DeletedObject | Mishap::EditedObject => Strikes::AtRest,
         }
     }
 
@@ -121,6 +159,7 @@ impl Mishap {
                 &[Create, Update, Patch, Delete]
             }
             Mishap::LateEvents | Mishap::CutWatch | Mishap::ExpiredWatch => &[Watch],
+            Mishap::DeletedObject | Mishap::EditedObject => &[],
         }
     }
 }
@@ -152,6 +191,12 @@ impl fmt::Display for ClientRequest {
 
 impl fmt::Display for ClientTrouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(object) = &self.object {
+            return match &object.field {
+                Some(field) => write!(f, "another client changed {field} of {}", object.title()),
+                None => write!(f, "another client deleted {}", object.title()),
+            };
+        }
         let Some(request) = &self.on else { return f.write_str("down") };
         let watch = format!("its watch of {} stalled at event {}", request.resource, u64::from(request.after) + 1);
         match self.meets {
@@ -165,6 +210,7 @@ impl fmt::Display for ClientTrouble {
             Mishap::ExpiredWatch => write!(f, "{watch}, and expired"),
             Mishap::StaleRestart => write!(f, "restarted on a stale cache after {request}"),
             Mishap::Downtime => write!(f, "killed after {request}, and down"),
+            Mishap::DeletedObject | Mishap::EditedObject => f.write_str("another client changed an object"),
         }
     }
 }

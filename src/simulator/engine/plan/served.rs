@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use clustersim_apiserver::webhooks::outside::{CallId, Reply};
+use clustersim_apiserver::webhooks::outside::{CallId, Registered, Reply};
 use clustersim_base::{Duration, Name, Time};
+use clustersim_clients::operator::RealWebhooks;
 use clustersim_containers::docker::api::{Connection, Input};
-use clustersim_objects::Edition;
 use clustersim_objects::pod::PodIp;
+use clustersim_objects::{Edition, Key};
 use clustersim_protocol::wire::api::Verb;
 use clustersim_protocol::wire::container::ContainerId;
 
@@ -25,6 +26,12 @@ pub struct Served {
     pub edition: Edition,
     /// Whether each step waits for [`OutsideInput::BeginStep`].
     pub is_stepwise: bool,
+    /// Whether the cluster has only an API server.
+    pub is_api_only: bool,
+    /// The ServiceAccount as which the command of the server acts. `None` for the administrator.
+    pub account: Option<Key>,
+    /// The folder in which the operator's pod has the certificate of its webhooks.
+    pub certificate_folder: Option<String>,
     /// Set if that run followed other rules than this program does.
     pub hindsight: Option<Arc<super::hindsight::Hindsight>>,
     /// Reads the behaviour in the annotation of a pod. `None` if it is not valid.
@@ -77,6 +84,27 @@ impl Plan {
         let workload = self.steps.first().filter(|step| step.is_workload && is_first(step.at));
         let applied = workload.map_or(Duration::ZERO, |step| step.at.since(self.start) + Duration::from_secs(1));
         applied.max(Duration::from_secs(5))
+    }
+
+    /// The webhooks on this machine that the scenario itself has. `sim shake` also calls the
+    /// loopback URLs of its manifests, since it starts the program that serves them.
+    pub fn local_webhooks(&self) -> Registered {
+        let trusted = self.manifests().filter(|_| self.is_shaken());
+        Registered::new(self.timings.apiserver.admission.local_services.clone(), trusted)
+    }
+
+    pub(crate) fn real_webhooks(&self) -> RealWebhooks {
+        if self.served.is_some() && !self.local_webhooks().is_empty() {
+            RealWebhooks::Known
+        } else if self.is_shaken() {
+            RealWebhooks::Possible
+        } else {
+            RealWebhooks::None
+        }
+    }
+
+    fn is_shaken(&self) -> bool {
+        self.served.as_ref().is_some_and(|served| served.is_stepwise && served.edition >= Edition::Fourth)
     }
 
     /// Whether a step begins on request, and not at its time.

@@ -215,7 +215,7 @@ impl Cluster {
             cloud: SimCloud::new(plan.clone()),
             outside: Outside::default(),
             event_writer: None,
-            registered: Registered::default(),
+            registered: plan.served.as_ref().map(|_| plan.local_webhooks()).unwrap_or_default(),
             imported_uids,
             drift,
             clients: none(client_plans.len()),
@@ -298,6 +298,11 @@ impl Cluster {
     /// The operator, once it has started.
     pub fn operator(&mut self) -> Option<&mut Operator> {
         self.operator.as_mut()
+    }
+
+    /// The failure for which a step is still repeating its write.
+    pub fn refusal_of_step(&self, step: u32) -> Option<&clustersim_protocol::wire::ApiError> {
+        self.operator.as_ref()?.refusal(step)
     }
 
     /// The observer, which holds the newest committed version of every object.

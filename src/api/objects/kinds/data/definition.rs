@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 pub(super) use validation::DEFINITIONS;
-pub use validation::{APPROVAL, default_names, is_protected, kind_name, not_simulated};
+pub use validation::{APPROVAL, default_names, is_protected, kind_name};
 
 use super::{DataKind, guess_plural};
 use crate::kinds::{Kind, Object};
@@ -38,6 +38,20 @@ impl<'a> Definition<'a> {
 
     pub fn versions(self) -> &'a [Value] {
         self.spec["versions"].as_array().map_or(&[], Vec::as_slice)
+    }
+
+    /// The element of `spec.versions` for an API version such as `example.com/v1`.
+    pub fn version(self, api_version: &str) -> Option<&'a Value> {
+        let (_, name) = api_version.split_once('/')?;
+        self.versions().iter().find(|version| version["name"] == name)
+    }
+
+    pub fn serves(self, api_version: &str) -> bool {
+        self.version(api_version).is_some_and(|version| version["served"] == true)
+    }
+
+    pub fn has_conversion_webhook(self) -> bool {
+        self.spec["conversion"]["strategy"] == "Webhook"
     }
 
     /// The kind of the custom objects. `None` if the names can't be part of a key, or if the

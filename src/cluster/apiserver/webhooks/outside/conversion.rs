@@ -7,13 +7,12 @@ use clustersim_base::{Duration, Revision};
 use clustersim_objects::Object;
 use clustersim_objects::intake::paths::put;
 use clustersim_objects::kinds::data::definition::open_api;
-use clustersim_objects::loopback::LoopbackUrl;
 use clustersim_objects::print::look::Look;
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::Reason;
 use serde_json::{Value, json};
 
-use super::{Question, Registered, Reply, Topic, review_version};
+use super::{Destination, Question, Registered, Reply, Topic, review_version};
 use crate::catalog::Custom;
 use crate::{Resource, rest};
 
@@ -24,16 +23,15 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub struct Converter {
     resource: Resource,
     custom: Arc<Custom>,
-    url: LoopbackUrl,
+    destination: Destination,
 }
 
 impl Converter {
     /// `None` unless the resource has a conversion webhook that may be called.
     pub fn of(resource: &Resource, registered: &Registered) -> Option<Converter> {
         let custom = resource.custom.as_ref()?;
-        let url =
-            registered.url(custom.object(), custom.definition().spec.text("conversion.webhook.clientConfig.url"))?;
-        Some(Converter { resource: resource.clone(), custom: custom.clone(), url })
+        let destination = registered.destinations(custom.object()).pop()?.ok()?;
+        Some(Converter { resource: resource.clone(), custom: custom.clone(), destination })
     }
 
     /// Whether an object has another version than this one.
@@ -64,8 +62,7 @@ impl Converter {
             "kind": "ConversionReview",
             "request": {"desiredAPIVersion": api_version, "objects": documents},
         });
-        let ca_bundle = webhook.text("clientConfig.caBundle").to_owned();
-        Question { url: self.url.clone(), ca_bundle, timeout: TIMEOUT, topic: Topic::Conversion, review }
+        Question { destination: self.destination.clone(), timeout: TIMEOUT, topic: Topic::Conversion, review }
     }
 
     /// The converted documents. Of their metadata, a webhook can only change labels and
@@ -120,7 +117,6 @@ impl Converter {
     }
 
     fn schema(&self, api_version: &str) -> Option<&Value> {
-        let (_, name) = api_version.split_once('/')?;
-        self.custom.definition().versions().iter().find(|version| version["name"] == name).map(open_api)
+        self.custom.definition().version(api_version).map(open_api)
     }
 }

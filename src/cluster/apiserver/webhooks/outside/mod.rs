@@ -13,12 +13,10 @@ mod writes;
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Incarnation, Order, SortedMap, Time};
-use clustersim_objects::loopback::LoopbackUrl;
-use clustersim_objects::print::look::Look;
 use clustersim_objects::{Edition, Kind};
 use clustersim_protocol::wire::{ApiError, Server};
 pub use conversion::Converter;
-pub use registered::{Registered, warnings_of_services};
+pub use registered::{Destination, LocalServices, NotCalled, Registered};
 use review::Review;
 use serde_json::Value;
 pub(crate) use writes::{Reviewed, Stage, part_of};
@@ -38,9 +36,7 @@ pub struct CallId {
 /// What to send to a webhook.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Question {
-    pub url: LoopbackUrl,
-    /// The trusted certificates: PEM in Base64.
-    pub ca_bundle: String,
+    pub destination: Destination,
     /// In wall time.
     pub timeout: Duration,
     pub topic: Topic,
@@ -78,13 +74,12 @@ impl From<ApiError> for Stop {
     }
 }
 
-/// An admission webhook that has a URL.
+/// An admission webhook that has a URL, or a Service on this machine.
 struct Hook {
     webhook: Webhook,
     /// Its element of `webhooks`.
     written: Value,
-    /// `None` if it must not be called.
-    url: Option<LoopbackUrl>,
+    destination: Result<Destination, NotCalled>,
 }
 
 #[derive(Clone, Default)]
@@ -144,7 +139,7 @@ impl ApiServer {
         false
     }
 
-    /// Reads the webhooks with URLs again.
+    /// Reads the webhooks that have no simulated pods again.
     pub(super) fn configure_outside_webhooks(&mut self) {
         if !self.config.kinds.is_open_since(Edition::Second) {
             return;
@@ -153,9 +148,10 @@ impl ApiServer {
         let mut hooks = Vec::new();
         for stored in kinds.flat_map(|kind: &Kind| self.cache(*kind).objects()) {
             let all = Webhook::all_of(&stored.object).into_iter().zip(written(&stored.object));
-            for (webhook, written) in all.filter(|(webhook, _)| webhook.service.is_none()) {
-                let url = self.outside.registered.url(&stored.object, written.text("clientConfig.url"));
-                hooks.push(Arc::new(Hook { webhook, written: written.clone(), url }));
+            for ((webhook, written), destination) in all.zip(self.outside.registered.destinations(&stored.object)) {
+                if webhook.service.is_none() || destination.is_ok() {
+                    hooks.push(Arc::new(Hook { webhook, written: written.clone(), destination }));
+                }
             }
         }
         hooks.order_by(|one, other| one.webhook.configuration.cmp(&other.webhook.configuration));

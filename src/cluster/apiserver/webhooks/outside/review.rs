@@ -9,13 +9,12 @@ use clustersim_objects::cel::{self, Fault};
 use clustersim_objects::intake::paths::put;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::validation::{Flaw, Violation};
-use clustersim_objects::{Key, Kind, Labels, Object};
+use clustersim_objects::{Edition, Key, Kind, Labels, Object};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::Reason;
 use clustersim_protocol::wire::submission::{Denial, Details};
 use serde_json::{Value, json};
 
-use super::registered::not_called;
 use super::{Converter, Hook, Question, Reply, Stop, Topic, review_version};
 use crate::admission::forbidden;
 use crate::policies::{Attributes, Conditions};
@@ -34,6 +33,7 @@ pub(super) struct Review {
     pub resource: Resource,
     pub versions: Vec<Resource>,
     pub converter: Option<Converter>,
+    pub edition: Edition,
     /// Those whose rules cover the write.
     pub hooks: Vec<Arc<Hook>>,
     pub namespace_labels: Option<Labels>,
@@ -124,7 +124,7 @@ impl Review {
     }
 
     /// `earlier` is null, or the document from which this one was converted.
-    fn converted(&mut self, document: Value, to: &str, earlier: &Value) -> Result<Value, Stop> {
+    pub fn converted(&mut self, document: Value, to: &str, earlier: &Value) -> Result<Value, Stop> {
         if document["apiVersion"] == to || document["kind"] != *self.resource.kind_name {
             return Ok(document);
         }
@@ -167,15 +167,16 @@ impl Review {
         if !self.meets_conditions(hook, &request)? {
             return Ok(None);
         }
-        let Some(url) = hook.url.clone() else {
-            self.warnings
-                .push(not_called(&format!("the webhook {}", webhook.name), hook.written.text("clientConfig.url")));
-            return Ok(None);
+        let destination = match &hook.destination {
+            Ok(destination) => destination.clone(),
+            Err(not_called) => {
+                self.warnings.push(not_called.to_string());
+                return Ok(None);
+            }
         };
         let version = format!("admission.k8s.io/{}", review_version(hook.written.list("admissionReviewVersions")));
         Ok(Some(Question {
-            url,
-            ca_bundle: hook.written.text("clientConfig.caBundle").to_owned(),
+            destination,
             timeout: webhook.timeout,
             topic: if webhook.is_mutating { Topic::Mutation } else { Topic::Validation },
             review: json!({"apiVersion": version, "kind": "AdmissionReview", "request": request}),

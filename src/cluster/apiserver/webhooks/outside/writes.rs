@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use clustersim_base::{Cause, Revision, Time};
 use clustersim_objects::intake::paths::{part, put, take};
-use clustersim_objects::{Key, Kind, Object, Stored};
+use clustersim_objects::{Edition, Key, Kind, Object, Stored};
 use clustersim_protocol::wire::api::{Part, Propagation, Verb};
 use clustersim_protocol::wire::{ApiError, Outbox};
 use serde_json::{Value, json};
@@ -93,10 +93,12 @@ impl ApiServer {
     fn new_review(&self, now: Time, number: u64, stage: &Stage) -> Option<Review> {
         let write = &self.writes[&number];
         let (key, access) = (&write.key, access(&write.verb, write.key.kind()));
-        let is_relevant = |hook: &&Arc<super::Hook>| hook.url.is_some() || write.is_submitted();
+        let is_relevant = |hook: &&Arc<super::Hook>| hook.destination.is_ok() || write.is_submitted();
         let hooks = self.outside.hooks.iter().filter(is_relevant).filter(|hook| hook.webhook.matcher.covers(access));
         let hooks: Vec<_> = hooks.cloned().collect();
-        let may_convert = write.is_submitted() && key.kind().is_custom() && access.operation != Operation::Delete;
+        let edition = self.config.kinds.rules();
+        let may_store = access.operation != Operation::Delete || edition >= Edition::Fourth;
+        let may_convert = write.is_submitted() && key.kind().is_custom() && may_store;
         if hooks.is_empty() && !may_convert {
             return None;
         }
@@ -122,6 +124,7 @@ impl ApiServer {
             resource,
             versions,
             converter,
+            edition,
             hooks,
             namespace_labels: namespace.map(|namespace| (*namespace.meta().labels).clone()),
             request: self.common_request(number, access.operation, access.subresource),
@@ -265,8 +268,13 @@ impl ApiServer {
         let current = in_request_version(review, stored)?;
         let old = shown(review, &current.object, revision);
         let write = self.writes.get_mut(&number).expect("the write is in progress");
-        write.submitted.iter_mut().for_each(|pending| pending.draft = None);
-        let mut outcome = write.outcome(&mut self.specs, now, &current);
+        let mut outcome = loop {
+            write.submitted.iter_mut().for_each(|pending| pending.draft = None);
+            let outcome = write.outcome(&mut self.specs, now, &current);
+            if !convert_for_managers(review, write)? {
+                break outcome;
+            }
+        };
         let result = |outcome: &Outcome| match outcome {
             Outcome::Put(new) | Outcome::Delete(new) => new.clone(),
             Outcome::Unchanged => current.object.clone(),
@@ -285,12 +293,17 @@ impl ApiServer {
         }
         let outcome = outcome?;
         review.validate(&shown(review, &result(&outcome), revision), &old)?;
-        let Outcome::Put(new) = outcome else { return Ok(Reviewed::Update(revision, outcome)) };
+        let new = match outcome {
+            Outcome::Put(new) => new,
+            // Such a write still moves the object to a new storage version.
+            Outcome::Unchanged if review.converter.is_some() && review.edition >= Edition::Fourth => current.object,
+            Outcome::Unchanged | Outcome::Delete(_) => return Ok(Reviewed::Update(revision, outcome)),
+        };
         let new = for_storage(review, &new, revision)?;
         Ok(Reviewed::Update(revision, if new == stored.object { Outcome::Unchanged } else { Outcome::Put(new) }))
     }
 
-    fn review_action(&self, number: u64, stored: &Stored, review: &mut Review) -> Result<Reviewed, Stop> {
+    fn review_action(&mut self, number: u64, stored: &Stored, review: &mut Review) -> Result<Reviewed, Stop> {
         let metadata = json!({"name": stored.key.name(), "namespace": stored.key.namespace()});
         let (object, old) = match &self.writes[&number].verb {
             Verb::Evict { .. } => {
@@ -309,6 +322,17 @@ impl ApiServer {
             review.warnings.push("the simulator ignores a webhook's patch of an eviction or a binding".to_owned());
         }
         review.validate(&object, &old)?;
+        // A deletion that waits for finalizers stores the object, like an update.
+        if review.converter.is_some()
+            && review.edition >= Edition::Fourth
+            && !stored.object.meta().finalizers.is_empty()
+        {
+            let write = self.writes.get_mut(&number).expect("the write is in progress");
+            if let Outcome::Put(marked) = write.outcome(&mut self.specs, review.began, stored)? {
+                let marked = for_storage(review, &marked, stored.revision)?;
+                return Ok(Reviewed::Update(stored.revision, Outcome::Put(marked)));
+            }
+        }
         Ok(Reviewed::Action)
     }
 }
@@ -324,7 +348,21 @@ fn shown(review: &Review, object: &Arc<Object>, revision: Revision) -> Value {
     view(&review.resource, &stored)
 }
 
+/// Asks for the conversion that the last attempt of a write has lacked. Returns whether there was
+/// one, so that the write must be repeated.
+fn convert_for_managers(review: &mut Review, write: &mut Write) -> Result<bool, Stop> {
+    let conversions = write.submitted.as_mut().and_then(|pending| pending.conversions.as_mut());
+    let Some(conversions) = conversions.filter(|_| review.converter.is_some()) else { return Ok(false) };
+    let Some(wanted) = conversions.take_wanted() else { return Ok(false) };
+    let result = review.converted(wanted.document.clone(), &wanted.api_version, &Value::Null)?;
+    conversions.add(wanted, result);
+    Ok(true)
+}
+
 fn in_request_version(review: &mut Review, stored: &Stored) -> Result<Stored, Stop> {
+    if review.edition >= Edition::Fourth {
+        review.resource.check_readable(&stored.object)?;
+    }
     let version = review.resource.api_version.clone();
     Ok(Stored { object: review.converted_object(&stored.object, stored.revision, &version)?, ..stored.clone() })
 }

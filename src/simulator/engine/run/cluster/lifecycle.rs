@@ -111,7 +111,7 @@ impl Cluster {
                     step.at = Time::NEVER;
                 }
                 let operator = Operator::new(server, workload, steps, self.plan.start, stream("operator"));
-                self.operator = Some(operator.having_applied(&applied));
+                self.operator = Some(operator.having_applied(&applied).meeting(self.plan.real_webhooks()));
             }
             Address::Traffic(client) => {
                 let config = self.client_plans[client as usize].config.clone();

@@ -40,6 +40,22 @@ impl Run {
         Some((concealed, real))
     }
 
+    /// What a running container would get if it started now, and what it would get without its
+    /// ConfigMaps and Secrets.
+    pub fn fresh_surroundings(&self, pod: &Pod, container: &Container) -> Option<[Surroundings; 2]> {
+        let keys = pod.spec.sources_of(container, &pod.meta.namespace);
+        let observer = self.engine.actors.observer();
+        let objects = Vec::from_iter(keys.iter().filter_map(|key| Some(&*observer.get(key)?.object)));
+        let node = self.nodes().find(|node| Some(&node.shape.name) == pod.node.as_ref())?;
+        let assumed = keys.iter().cloned().collect();
+        let (address, allocatable) = (pod.status.pod_ip, &*node.shape.allocatable);
+        let with = |objects: &[&Object]| {
+            pod.surroundings(container, Sources { objects, assumed: &assumed, address, allocatable, conceals: false })
+                .ok()
+        };
+        Some([with(&objects)?, with(&[])?])
+    }
+
     /// The version of a ConfigMap or Secret that the volumes of a pod have. The kubelet writes them
     /// in each sync: after a change of the pod, and periodically with a jitter of up to a half.
     fn mounted(&self, pod: &Pod, key: &Key) -> Option<&Object> {

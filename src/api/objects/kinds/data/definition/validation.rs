@@ -92,16 +92,6 @@ fn check(found: &mut Check) {
     }
 }
 
-/// The warning for a write of a custom object whose definition has parts that are not simulated.
-pub fn not_simulated(spec: &Value) -> Option<String> {
-    let is_local = crate::loopback::LoopbackUrl::parse(spec.text("conversion.webhook.clientConfig.url")).is_some();
-    let converts = spec["conversion"]["strategy"] == "Webhook" && spec.list("versions").len() > 1 && !is_local;
-    let name = format!("{}.{}", spec.text("names.plural"), spec.text("group"));
-    converts.then(|| {
-        format!("the simulator changes only the apiVersion, and does not call the conversion webhook of {name}")
-    })
-}
-
 impl Check<'_> {
     fn invalid(&mut self, field: &str, value: &Value, why: &str) {
         self.found.invalid(field, value.clone(), why);
@@ -151,7 +141,7 @@ impl Check<'_> {
                 let why = "can only be set for deprecated versions";
                 self.invalid(&format!("{at}.deprecationWarning"), &version["deprecationWarning"], why);
             }
-            self.parts(spec, version, &at, &|part| !is_shared(part));
+            self.parts(version, &at, &|part| !is_shared(part));
         }
         let names = Value::from_iter(versions.iter().map(|version| version.text("name")));
         if names.list("").iter().map(|name| name.text("")).collect::<SortedSet<_>>().len() < versions.len() {
@@ -163,7 +153,7 @@ impl Check<'_> {
         }
         versions.first().into_iter().for_each(|first| self.label("spec.version", &first["name"]));
         self.names(&spec["names"]);
-        versions.first().into_iter().for_each(|first| self.parts(spec, first, "spec", &is_shared));
+        versions.first().into_iter().for_each(|first| self.parts(first, "spec", &is_shared));
         self.conversion(&spec["conversion"]);
         if spec["preserveUnknownFields"] == true {
             let why = "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead";
@@ -195,7 +185,7 @@ impl Check<'_> {
     }
 
     /// Checks the parts of a version that `is_wanted` accepts.
-    fn parts(&mut self, spec: &Value, version: &Value, at: &str, is_wanted: &dyn Fn(&str) -> bool) {
+    fn parts(&mut self, version: &Value, at: &str, is_wanted: &dyn Fn(&str) -> bool) {
         let schema = &version["schema"]["openAPIV3Schema"];
         if is_wanted("schema") && schema.is_object() {
             let path = format!("{at}.{}.openAPIV3Schema", if at == "spec" { "validation" } else { "schema" });
@@ -213,7 +203,7 @@ impl Check<'_> {
                 .unchecked_patterns
                 .iter()
                 .map(|it| format!("the simulator does not check the pattern {it:.100}"));
-            let new: Vec<String> = formats.chain(patterns).take(WARNINGS_MAX).chain(not_simulated(spec)).collect();
+            let new: Vec<String> = formats.chain(patterns).take(WARNINGS_MAX).collect();
             self.warnings.extend(new.into_iter().filter(|it| !self.warnings.contains(it)).collect::<Vec<_>>());
         }
         if is_wanted("subresources") && version["subresources"]["scale"].is_object() {
@@ -224,8 +214,15 @@ impl Check<'_> {
                 self.column(column, &format!("{at}.additionalPrinterColumns[{nth}]"));
             }
         }
-        if is_wanted("selectableFields") {
-            self.selectable(version.list("selectableFields"), schema, &format!("{at}.selectableFields"));
+        let (selectable, path) = (version.list("selectableFields"), format!("{at}.selectableFields"));
+        if !is_wanted("selectableFields") || selectable.is_empty() {
+            return;
+        }
+        // Fields that all versions share have no schema beside them, unless that is shared too.
+        if at == "spec" && !is_wanted("schema") && self.write.edition >= Edition::Fourth {
+            self.invalid(&path, &"".into(), "may only be set when validations.schema is included");
+        } else {
+            self.selectable(selectable, schema, &path);
         }
     }
 

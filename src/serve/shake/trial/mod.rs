@@ -4,6 +4,10 @@
 //! when only the cluster has something to do. So a slow machine does not change what the controller
 //! sees, and a retry after a minute does not use up the time of an expectation.
 
+mod drifting;
+mod outcome;
+mod webhooks;
+
 use std::io;
 use std::rc::Rc;
 use std::time::Duration as WallDuration;
@@ -12,17 +16,20 @@ use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_protocol::wire::What;
 use clustersim_scenario::journal::Entry;
 use clustersim_simulator::engine::plan::Mishap;
-use serde::{Deserialize, Serialize};
+use clustersim_simulator::engine::record::steps;
+pub use outcome::{Outcome, Played};
 use serde_json::json;
 
 use super::controller::Controller;
 use super::difference::{Comparison, Difference};
+use super::drift::Drift;
 use super::gap::Gap;
 use super::random::Snapshot;
 use super::reference::{Expected, written_resources};
 use super::script::{Fault, Stage, stages};
-use super::state::{Item, NOISE, State};
+use super::state::{NOISE, State};
 use super::worker::{Message, Order, tell};
+use super::{log, settings};
 use crate::Link;
 use crate::clock::{WallTime, wall_now};
 use crate::control::reach;
@@ -43,44 +50,8 @@ const GRACE: WallDuration = WallDuration::from_secs(10);
 const START: WallDuration = WallDuration::from_secs(60);
 /// The virtual time in which the back-offs of the cluster end.
 const RECOVERY: Duration = Duration::from_secs(600);
-/// The number of writes without a visible change that make a loop.
+/// The number of writes without a visible change that make a loop, or of repeated reads.
 const LOOP: usize = 10;
-
-/// What one stage has shown.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Played {
-    pub at: Duration,
-    pub until: Duration,
-    /// The descriptions of its steps.
-    pub steps: Vec<String>,
-    /// The objects at its end. A disturbed run leaves them out.
-    pub items: Vec<Item>,
-    /// A repeated read is in it once.
-    pub trace: Trace,
-    /// The virtual time up to the last change.
-    pub length: Duration,
-    /// The writes after that change, such as those of time stamps.
-    pub idle_writes: usize,
-}
-
-#[derive(Default, Serialize, Deserialize)]
-pub struct Outcome {
-    /// The run ends with the first stage that has differences.
-    pub stages: Vec<Played>,
-    pub differences: Vec<Difference>,
-    /// The positions of the script's faults that have met their requests.
-    pub fired: Vec<usize>,
-    /// The status of the controller's last end.
-    pub exit: Option<u8>,
-    pub listens: bool,
-    /// The position of the first stage that a fault has kept the controller from finishing. Its
-    /// history then differs from the reference, so the run ends when it has caught up.
-    pub gap_from: Option<usize>,
-    /// The longest silence before a change by the controller.
-    pub longest_pause: WallDuration,
-    /// The longest time from a step or a fault to the end of its stage.
-    pub longest_wait: WallDuration,
-}
 
 /// A point on both clocks.
 #[derive(Clone, Copy)]
@@ -118,6 +89,13 @@ pub struct Trial {
     /// When the controller was last seen to react.
     busy: WallTime,
     is_active: bool,
+    webhooks: webhooks::Waits,
+    /// The change by another client that the controller should undo.
+    drift: Option<Drift>,
+    /// The length of the log at the last impulse, or change by the controller.
+    log_mark: u64,
+    /// The number of repeated reads since then.
+    repeated_reads: usize,
 }
 
 fn reaches_next_steps(fault: &Fault, stage: &Stage) -> bool {
@@ -147,6 +125,10 @@ impl Trial {
             cause: now.time,
             busy: now.wall,
             is_active: true,
+            webhooks: Default::default(),
+            drift: None,
+            log_mark: 0,
+            repeated_reads: 0,
         }
     }
 
@@ -168,14 +150,20 @@ impl Trial {
             } else if self.outcome.differences.is_empty() {
                 self.remember_values();
                 self.outcome.differences = self.restart_between_steps(&stage).await?;
+                if self.outcome.differences.is_empty() {
+                    self.outcome.differences = self.drift_between_steps(&stage).await?;
+                }
             }
             self.end_stage(began);
             let has_caught_up = self.outcome.gap_from.is_some() && !is_unfinished;
-            if !self.outcome.differences.is_empty() || self.is_broken() || has_caught_up {
+            if !self.outcome.differences.is_empty() || self.is_broken() || has_caught_up || self.outcome.has_drifted {
                 return Ok(self.outcome);
             }
         }
-        self.outcome.listens = self.controller.listens();
+        self.outcome.ports = self.controller.ports();
+        let is_ignored =
+            |plural: &String| self.order.ignored.iter().any(|it| it.covers_field(&format!("{plural}/*"), "status"));
+        self.outcome.with_status = self.state.kinds_with_status().filter(|plural| !is_ignored(plural)).collect();
         drop(self.controller);
         if let Some(end) = self.link.change(|it| (!it.plan.expectations.is_empty()).then(|| it.planned_end())) {
             _ = reach(&self.link, end, false).await;
@@ -214,6 +202,7 @@ impl Trial {
             io::Result::Ok(())
         })?;
         self.reads.clear();
+        self.webhooks.failures_before = self.failed_calls();
         self.is_disturbed = false;
         self.note_impulse();
         Ok(())
@@ -223,7 +212,7 @@ impl Trial {
     fn begin_downtime(&mut self, is_due: &dyn Fn(&Fault) -> bool) -> bool {
         let known = self.outcome.fired.len();
         for (position, fault) in Rc::clone(&self.order).script.faults.iter().enumerate() {
-            if fault.client.on.is_none() && is_due(fault) {
+            if fault.begins_at_rest() && is_due(fault) {
                 self.fire(position);
             }
         }
@@ -275,14 +264,38 @@ impl Trial {
         self.link.inspect(|run| run.engine.recorder.facts().iter().any(|entry| is_end(&entry.fact.what)))
     }
 
+    /// A step that has failed may explain the other differences.
+    fn failed_steps(&self, stage: &Stage) -> Vec<Difference> {
+        let mut failed = self.link.inspect(|run| steps::failed(&run.plan, run.engine.recorder.facts()));
+        failed.retain(|step| !step.may_fail && step.number.is_some_and(|number| stage.steps.contains(&number)));
+        failed
+            .iter()
+            .map(|step| Difference::Failed { what: step.description.to_string(), seen: step.reason.to_string() })
+            .collect()
+    }
+
     fn end_stage(&mut self, began: Time) {
         let mut played = std::mem::take(&mut self.played);
         played.length = self.change.time.since(began);
         if self.order.reference.is_none() {
-            played.items = self.state.items().into_iter().cloned().collect();
+            self.describe_end(&mut played);
+            self.note_webhooks();
         }
         self.outcome.longest_wait = self.outcome.longest_wait.max(wall_now() - self.impulse);
         self.outcome.stages.push(played);
+    }
+
+    /// Adds what the reference and the report need of an undisturbed stage.
+    fn describe_end(&self, played: &mut Played) {
+        played.items = self.state.items().into_iter().cloned().collect();
+        played.settings = self.link.inspect(|run| settings::read(run, &self.order.ignored));
+        played.last_error = log::commonest_error(&self.controller.log_since(self.log_mark));
+        played.is_retrying = self.repeated_reads >= LOOP;
+        let troubles = &mut self.link.0.session.borrow_mut().clients.troubles;
+        played.refused = std::mem::take(&mut troubles.refused);
+        if self.outcome.stages.is_empty() && troubles.has_other_client {
+            played.set_up = std::mem::take(&mut troubles.of_kubectl);
+        }
     }
 
     /// Waits until the stage is over. Returns the differences that have outlasted the patience.
@@ -297,20 +310,20 @@ impl Trial {
         while !self.is_broken() {
             self.look()?;
             let waited = wall_now() - self.impulse;
-            let least = if self.controller.is_working() { WallDuration::ZERO } else { START };
+            let least = if self.controller.is_working() && !self.awaits_ports() { WallDuration::ZERO } else { START };
             let limit = least.max(self.order.patience + self.order.quiet + GRACE);
             if self.outcome.exit.is_some() && self.order.reference.is_none() {
                 return Ok(vec![Difference::Down]);
             } else if waited > limit && !self.end_faults() {
-                return Ok(self.last_differences());
-            } else if waited > self.order.patience.mul_f64(0.9)
+                return Ok(self.last_differences(stage));
+            } else if (waited > self.order.patience.mul_f64(0.9) || self.has_delayed_cluster())
                 && !self.controller.is_held
                 && !self.differences().is_empty()
             {
                 recovery_ends.get_or_insert(self.link.now() + RECOVERY);
             }
             if !self.is_busy() {
-                if self.cluster_has_work(stage, until, recovery_ends) {
+                if self.is_retry_due(stage) || self.cluster_has_work(stage, until, recovery_ends) {
                     self.advance(stage, until).await;
                     continue;
                 } else if self.silence() >= self.order.quiet && self.fault_goes_on(stage) {
@@ -318,14 +331,20 @@ impl Trial {
                 } else if self.silence() >= self.order.quiet && !self.end_faults() {
                     if self.is_over(stage) {
                         break;
-                    } else if waited > self.order.patience {
-                        return Ok(self.last_differences());
+                    } else if waited > self.order.patience || self.is_refused_for_too_long(stage) {
+                        return Ok(self.last_differences(stage));
                     }
                 }
             }
             tokio::time::sleep(WallDuration::from_millis(if self.is_active { 20 } else { 100 })).await;
         }
         Ok(Vec::new())
+    }
+
+    /// Whether the cluster itself needs time: for a deletion, or for its retries after a webhook
+    /// was down.
+    fn has_delayed_cluster(&self) -> bool {
+        self.controller.is_working() && (self.drift.is_some() || self.failed_calls() > self.webhooks.failures_before)
     }
 
     fn is_broken(&self) -> bool {
@@ -346,22 +365,30 @@ impl Trial {
     fn note_impulse(&mut self) {
         self.note_change();
         self.impulse = self.change.wall;
+        self.note_cause();
+    }
+
+    fn note_cause(&mut self) {
         self.cause = self.change.time;
+        self.log_mark = self.controller.log_length();
+        self.repeated_reads = 0;
     }
 
     /// Takes in what has happened since the last look.
     fn look(&mut self) -> io::Result<()> {
-        let pause = if self.controller.is_working() { self.silence() } else { WallDuration::ZERO };
+        let pause =
+            if self.controller.is_working() && !self.awaits_ports() { self.silence() } else { WallDuration::ZERO };
         let writes = self.look_at_requests();
         self.played.idle_writes += writes;
         if self.link.inspect(|run| self.state.update(run, &self.order.ignored)) {
             self.note_change();
             if writes > 0 {
-                self.cause = self.change.time;
+                self.note_cause();
                 self.outcome.longest_pause = self.outcome.longest_pause.max(pause);
             }
         }
         self.look_at_faults();
+        self.look_at_ports();
         if let Some(status) = self.controller.keep_running()? {
             self.outcome.exit = Some(status);
             self.reads.clear();
@@ -377,13 +404,13 @@ impl Trial {
         trace.retain(|(point, _)| !NOISE.contains(&point.resource.as_str()));
         if !self.controller.is_up && trace.iter().any(|(_, act)| !matches!(act, Act::Event(_))) {
             self.controller.is_up = true;
-            // A slow start does not use up the patience, but a loop of crashes does.
-            if self.controller.restarts <= self.outcome.fired.len() {
-                self.note_impulse();
-            }
+            self.note_start();
+            self.await_ports();
         }
         let known_reads = self.reads.len();
+        let acts = trace.len();
         trace.retain(|(point, act)| !matches!(act, Act::Read { .. }) || self.reads.insert(point.clone()));
+        self.repeated_reads += acts - trace.len();
         if self.reads.len() > known_reads {
             self.change.wall = wall_now();
         }
@@ -391,6 +418,13 @@ impl Trial {
         self.written.extend(written_resources(&trace));
         self.played.trace.extend(trace);
         writes
+    }
+
+    /// A slow start does not use up the patience, but a loop of crashes does.
+    fn note_start(&mut self) {
+        if self.controller.restarts <= self.outcome.fired.len() {
+            self.note_impulse();
+        }
     }
 
     fn look_at_faults(&mut self) {
@@ -408,7 +442,7 @@ impl Trial {
     /// Whether the controller starts, or reacts to the last change.
     fn is_busy(&mut self) -> bool {
         let since_change = wall_now() - self.change.wall;
-        let is_starting = !self.controller.is_working() && !self.controller.is_held;
+        let is_starting = (!self.controller.is_working() || self.awaits_ports()) && !self.controller.is_held;
         let may_react = is_starting || (since_change < COMPUTATION && self.is_active);
         let is_busy =
             since_change < REACTION || (may_react && self.link.0.session.borrow_mut().clock.command.compute());
@@ -476,7 +510,9 @@ impl Trial {
     }
 
     fn is_over(&mut self, stage: &Stage) -> bool {
-        if self.order.reference.is_none() {
+        if self.refused_step(stage).is_some() {
+            return false;
+        } else if self.order.reference.is_none() {
             // A finalizer shows that the controller is not done, however long it pauses.
             return !self.state.items().iter().any(|item| item.is_custom && item.held_by().is_some());
         }
@@ -492,19 +528,32 @@ impl Trial {
     }
 
     fn differences(&mut self) -> &[Difference] {
-        if self.differences.is_none()
+        if let Some(drift) = &self.drift {
+            self.differences.get_or_insert_with(|| Vec::from_iter(drift.difference(&self.state.items())));
+        } else if self.differences.is_none()
             && let Some((reference, expected)) = self.order.reference.as_deref().zip(self.expected.as_ref())
         {
             let gap = self.outcome.gap_from.map(|first| Gap::new(reference, first, self.outcome.stages.len()));
             let comparison = Comparison { reference, expected, written: &self.written, before: &self.before, gap };
-            self.differences = Some(comparison.differences(&self.state.items(), &self.played.trace));
+            let mut all = comparison.differences(&self.state.items(), &self.played.trace);
+            if all.is_empty() {
+                all = settings::differences(
+                    &self.link.inspect(|run| settings::read(run, &self.order.ignored)),
+                    reference,
+                );
+            }
+            self.differences = Some(all);
         }
         self.differences.as_deref().unwrap_or_default()
     }
 
     /// The differences when the patience is over.
-    fn last_differences(&mut self) -> Vec<Difference> {
+    fn last_differences(&mut self, stage: &Stage) -> Vec<Difference> {
         let mut all = self.differences().to_vec();
+        if !all.is_empty() {
+            all.extend(self.failed_steps(stage));
+        }
+        all.splice(0..0, self.refused_step(stage));
         let mut writes = self.played.trace.iter().filter(|(_, act)| matches!(act, Act::Write { .. }));
         let is_restless = self.silence() < self.order.quiet && writes.clone().count() >= LOOP;
         if !self.controller.is_working() {

@@ -1,0 +1,2 @@
+namespace: sites-system
+resources: [../crd, ../rbac, ../manager, ../webhook]
