@@ -51,6 +51,11 @@ jobs:
         if: matrix.part == 'page'
         with:
           node-version-file: tests/page/package.json
+      - uses: actions/setup-go@v6
+        if: matrix.part == 'lints' || matrix.part == 'clients'
+        with:
+          go-version-file: examples/kubebuilder/go.mod
+          cache-dependency-path: examples/kubebuilder/go.sum
       - uses: mamba-org/setup-micromamba@v2
         if: matrix.part == 'clients'
         with:

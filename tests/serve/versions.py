@@ -179,7 +179,10 @@ class History:
 
     def select(self, version: str) -> None:
         selector = self.selector(version)
-        show(f"{self.seed} {version} {selector}", [it["metadata"]["name"] for it in self.listed(selector, version)["items"]])
+        show(
+            f"{self.seed} {version} {selector}",
+            [it["metadata"]["name"] for it in self.listed(selector, version)["items"]],
+        )
 
     def watch(self, version: str) -> None:
         """Prints the events that a selector gives for a few writes. A last object ends them."""

@@ -9,13 +9,13 @@ use clustersim_base::SortedMap;
 
 use super::confirm::Suspect;
 use super::difference::Difference;
-use super::faults;
 use super::pool::{Finished, Pool, Settings, both, side_by_side};
 use super::reference::{Reference, written_resources};
 use super::report::{Finding, Report, Sharing, Standing, Tried};
 use super::script::{Fault, Script};
 use super::trial::Played;
 use super::worker::{Order, Setback, unless_stopped};
+use super::{faults, network};
 
 /// The number of undisturbed runs from which the reference is made.
 pub const LESSONS: usize = 3;
@@ -149,9 +149,8 @@ fn selected(mut faults: Vec<Fault>, settings: &Settings, report: &mut Report) ->
 /// Makes the undisturbed runs. The order gets the settings for all further runs.
 fn learn(pool: &Pool, order: &mut Order, report: &mut Report) -> Result<Vec<Finished>, Setback> {
     let mut lessons = pool.run_all(1, &|_| order.clone())?;
-    // Another program, such as a second search, may have one of the controller's ports.
     let mut needs_own_network = false;
-    if matches!(flaw(&lessons[0]), Some(Standing::Ended { .. } | Standing::Refused))
+    if may_lack_port(&lessons[0])
         && pool.settings.jobs > 1
         && let Ok(apart) = pool.run_all(1, &|_| Order { is_isolated: true, ..order.clone() })
         && flaw(&apart[0]).is_none()
@@ -185,6 +184,13 @@ fn learn(pool: &Pool, order: &mut Order, report: &mut Report) -> Result<Vec<Fini
         }
     }
     Ok(lessons)
+}
+
+/// Whether a run may have failed because another program, such as a second search, has one of the
+/// controller's ports.
+fn may_lack_port(run: &Finished) -> bool {
+    let is_taken = || network::open_ports().is_some_and(|open| !open.is_disjoint(&run.outcome.webhook_ports));
+    run.outcome.exit.is_some() || (matches!(flaw(run), Some(Standing::Refused)) && is_taken())
 }
 
 pub fn with_other_seed(order: &Order, offset: usize) -> Order {

@@ -124,7 +124,8 @@ impl Undisturbed {
         }
         if outcome.ports.contains(&USUAL_PORT) && outcome.webhook_ports.is_empty() && outcome.left_out.is_empty() {
             self.doubts.push(format!(
-                "the controller serves webhooks on port {USUAL_PORT}, but no manifest registers any: add them, as with config/default"
+                "the controller serves webhooks on port {USUAL_PORT}, but no manifest registers any: add them, as \
+                 with config/default"
             ));
         }
     }
@@ -171,7 +172,10 @@ impl Undisturbed {
                     error.map_or("", String::as_str)
                 ));
             } else if lacks_status && outcome.stages.iter().any(|stage| stage.is_retrying) && self.doubts.is_empty() {
-                self.doubts.push(format!("it never writes the status of {plural}, and keeps repeating its requests (--ignore {plural}:status accepts that)"));
+                self.doubts.push(format!(
+                    "it never writes the status of {plural}, and keeps repeating its requests (--ignore \
+                     {plural}:status accepts that)"
+                ));
             } else if lacks_status {
                 self.assumptions.push(format!("{plural} need no status: the controller never writes one"));
             }

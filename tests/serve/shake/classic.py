@@ -144,6 +144,12 @@ def old_uid(site: dict) -> None:
         put(MAPS, {"name": "archive"}, data)
 
 
+def always_fails(site: dict) -> None:
+    """It has no repaired twin."""
+    ask("POST", SECRETS, {"metadata": child(site, name="server")})
+    ask("POST", MAPS, {"metadata": child(site, name="Not a name")})
+
+
 CONTROLLERS = [
     two_passwords,
     password_in_memory,
@@ -156,6 +162,7 @@ CONTROLLERS = [
     edge_triggered,
     cached_by_name,
     old_uid,
+    always_fails,
 ]
 handle = {controller.__name__: controller for controller in CONTROLLERS}[sys.argv[1]]
 

@@ -24,6 +24,7 @@ FAULT_OF_STATUS = {429: "tooManyRequests", 500: "internalError"}
 work: queue.Queue[dict] = queue.Queue()
 seen_owners: set[str] = set()
 abandoned: set[str] = set()
+known_sites: dict[str, dict] = {}
 
 
 class Refused(OSError):
@@ -49,7 +50,8 @@ def ask(method: str, path: str, body: dict | None = None) -> dict:
         raise
 
 
-def follow(path: str, handle: Callable[[dict], None]) -> None:
+def follow(path: str, handle: Callable[[dict], None], handle_loss: Callable[[], None]) -> None:
+    """`handle_loss` is called whenever an object may have been deleted."""
     is_first = True
     was_cut = False
     while True:
@@ -59,12 +61,15 @@ def follow(path: str, handle: Callable[[dict], None]) -> None:
                 seems_done = "kill" in BUGS and is_first and "finalizers" in item["metadata"]
                 if not seems_done and not ("cutWatch" in BUGS and was_cut):
                     handle(item)
+            handle_loss()
             is_first = False
             was_cut = True
             for line in send("GET", f"{path}?watch=1&resourceVersion={listed['metadata']['resourceVersion']}"):
                 event = json.loads(line)
                 if event["type"] != "ERROR":
                     handle(event["object"])
+                    if event["type"] == "DELETED":
+                        handle_loss()
                 elif "expiredWatch" in BUGS:
                     return
                 else:
@@ -103,6 +108,17 @@ def reconcile(site: dict) -> None:
         ask("PUT", f"{SITES}/{name}/status", site | {"status": {"phase": "Ready"}})
 
 
+def note_site(site: dict) -> None:
+    known_sites[site["metadata"]["name"]] = site
+    work.put(site)
+
+
+def restore_maps() -> None:
+    if "deletedObject" not in BUGS:
+        for site in list(known_sites.values()):
+            work.put(site)
+
+
 def note_map(item: dict) -> None:
     seen_owners.add(item["metadata"].get("labels", {}).get("owner"))
 
@@ -112,8 +128,8 @@ def main() -> None:
     if "PORT" in os.environ:
         metrics.bind(("127.0.0.1", int(os.environ["PORT"])))
         metrics.listen()
-    threading.Thread(target=follow, args=(SITES, work.put), daemon=True).start()
-    threading.Thread(target=follow, args=(MAPS, note_map), daemon=True).start()
+    threading.Thread(target=follow, args=(SITES, note_site, lambda: None), daemon=True).start()
+    threading.Thread(target=follow, args=(MAPS, note_map, restore_maps), daemon=True).start()
     while True:
         site = work.get()
         try:

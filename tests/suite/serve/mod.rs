@@ -11,6 +11,8 @@ mod limits;
 mod load;
 mod manifests;
 mod mixed;
+mod operators;
+mod operators_in_go;
 mod page;
 mod pods;
 mod policies;

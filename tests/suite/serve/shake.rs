@@ -23,14 +23,14 @@ const CLASSIC: &str = "exec python3 -BS tests/serve/shake/classic.py";
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 /// `line` has the scenario and options. `controller` is a command of the shell.
-fn command(line: &str, out: &Path, controller: &str) -> Command {
+pub(super) fn command(line: &str, out: &Path, controller: &str) -> Command {
     let mut command = Command::new(SIM);
     command.args(["shake", "--json", "--out"]).arg(out).args(line.split(' ')).args(["--", "sh", "-c", controller]);
     command
 }
 
 #[track_caller]
-fn shake(line: &str, out: &Path, controller: &str, expected: i32) -> Value {
+pub(super) fn shake(line: &str, out: &Path, controller: &str, expected: i32) -> Value {
     let output = command(line, out, controller).output().unwrap();
     assert_eq!(status(&output), expected, "{controller}: {}{:.3000}", complaints(&output), printed(&output));
     printed(&output).parse().unwrap()
@@ -126,7 +126,7 @@ fn only_a_downtime_needs_no_request() {
 #[ignore = "shake: needs python3"]
 fn a_bug_is_printed_and_saved_at_once_and_outlasts_a_signal() {
     let [out, temporary] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let line = format!("{MANIFESTS} --patience 5s --budget 5000 --jobs 8 --skip downtime");
+    let line = format!("{MANIFESTS} --patience 5s --budget 5000 --jobs 8 --skip downtime,deletedObject,editedObject");
     let mut command = command(&line, out.path(), &format!("{CLASSIC} two_passwords"));
     let mut child = command.env("TMPDIR", temporary.path()).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
@@ -142,12 +142,56 @@ fn a_bug_is_printed_and_saved_at_once_and_outlasts_a_signal() {
     assert_eq!(fs::read_dir(temporary.path()).unwrap().count(), 0);
 }
 
+#[test]
+#[ignore = "shake: needs python3"]
+fn a_webhook_that_is_closed_or_left_out_makes_the_search_unsure() {
+    let [out, further] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let rule = json!({ "apiGroups": ["*"], "apiVersions": ["*"], "operations": ["CREATE"], "resources": ["sites"] });
+    // No other test can get the port of a socket that is connected, and nothing answers there.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let socket = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+    let closed = format!("https://{}/review", socket.local_addr().unwrap());
+    for (url, field, words) in [
+        (closed.as_str(), "findings", "failed calling webhook"),
+        ("https://hooks.invalid/review", "doubts", "does not call the webhook sites.example.com"),
+    ] {
+        let webhook = json!({
+            "name": "sites.example.com",
+            "admissionReviewVersions": ["v1"],
+            "sideEffects": "None",
+            "clientConfig": { "url": url },
+            "rules": [rule],
+        });
+        let configuration = json!({
+            "apiVersion": "admissionregistration.k8s.io/v1",
+            "kind": "ValidatingWebhookConfiguration",
+            "metadata": { "name": "sites" },
+            "webhooks": [webhook],
+        });
+        fs::write(further.path().join("webhook.json"), configuration.to_string()).unwrap();
+        let line = format!("{MANIFESTS} {} --only kill:configmaps --budget 0 --patience 4s", further.path().display());
+        let report = shake(&line, out.path(), CONTROLLER, 4);
+        assert!(report[field].to_string().contains(words), "{report:#}");
+    }
+}
+
+#[test]
+#[ignore = "shake: needs python3"]
+fn a_controller_that_always_fails_is_no_pass_and_its_undisturbed_run_is_saved() {
+    let out = tempfile::tempdir().unwrap();
+    let line = format!("{MANIFESTS} --only kill:secrets --budget 0 --patience 4s");
+    let report = shake(&line, out.path(), &format!("{CLASSIC} always_fails"), 4);
+    assert!(report["doubts"][0].as_str().unwrap().contains("configmaps keeps failing"), "{report:#}");
+    assert_eq!(report["undisturbed"]["stages"][0]["created"], json!(["secrets/server"]));
+    assert!(out.path().join("undisturbed/controller.log").exists());
+}
+
 /// Checks that a controller of `classic.py` has a finding with these words, whose file repeats it,
-/// and that its twin passes.
+/// and that its twin passes. These controllers watch only their Sites.
 fn check_classic(name: &str, line: &str, words: &str) {
     let [found, again] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let controller = format!("{CLASSIC} {name}");
-    let line = format!("{line} --patience 5s --budget 0");
+    let line = format!("{line} --patience 5s --budget 0 --skip deletedObject,editedObject");
     let report = shake(&line, found.path(), &controller, 1);
     let finding = report.list("findings").iter().find(|it| it["kind"] == "bug" && it.text("summary").contains(words));
     let finding = finding.unwrap_or_else(|| panic!("{name}: {:#}", report["findings"]));
@@ -219,7 +263,9 @@ fn a_planted_bug_is_found_and_repeated_and_its_repaired_twin_passes() {
 #[ignore = "shake-all: needs python3, and takes minutes"]
 fn each_kind_of_fault_reveals_its_planted_bug() {
     let folder = tempfile::tempdir().unwrap();
-    for bug in "kill tooManyRequests internalError conflict lateEvents cutWatch expiredWatch staleRestart".split(' ') {
+    let bugs =
+        "kill tooManyRequests internalError conflict lateEvents cutWatch expiredWatch staleRestart deletedObject";
+    for bug in bugs.split(' ') {
         finds(bug, folder.path());
     }
 }

@@ -19,12 +19,12 @@ impl Request<'_> {
         owners: impl Iterator<Item = &'e Entry>,
     ) -> Value {
         let version = self.version_of(previous);
-        let Some(shape) = self.shape_in(version) else { return merged };
+        let shape = self.shape_in(version);
         let merged = self.converted(&merged, version);
         let before = shape.with_parents(previous.fields.clone());
         let mut pruned = without(shape, &merged, &before);
         for (version, owned) in self.owned_by_version(owners, version) {
-            let Some(shape) = self.shape_in(&version) else { continue };
+            let shape = self.shape_in(&version);
             let whole = self.converted(&merged, &version);
             let mut unowned = lost(shape, &whole, &self.converted(&pruned, &version));
             unowned.subtract(&shape.with_parents(owned));

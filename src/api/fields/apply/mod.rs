@@ -69,6 +69,8 @@ pub enum Error {
     Mismatch(Vec<String>),
     /// Sorted by owner.
     Conflicts(Vec<Conflict>),
+    /// A manager has written in this API version, which the kind no longer has.
+    VersionGone(String),
 }
 
 /// The fields of one owner that an apply would change.
@@ -82,7 +84,8 @@ pub struct Conflict {
 /// Records a creation (`live` is `None`), an update or a patch in the `managedFields` of `new`.
 ///
 /// Valid entries in `new` replace those of `live`, and `[]` or `[{}]` removes them. An existing
-/// object without entries gets none until its first apply.
+/// object without entries gets none until its first apply. While an entry has a version that is
+/// gone, the entries of `live` stay as they are.
 pub fn update(request: &Request, live: Option<&Value>, new: &mut Value) {
     let mut entries = Vec::new();
     let mut is_cleared = false;
@@ -97,6 +100,7 @@ pub fn update(request: &Request, live: Option<&Value>, new: &mut Value) {
         entries = managers::read(live);
     }
     match live {
+        _ if request.gone_version(&entries).is_some() => entries = live.map(managers::read).unwrap_or_default(),
         None => request.record_update(&mut entries, &request.empty(new), new),
         Some(live) if !entries.is_empty() => request.record_update(&mut entries, live, new),
         Some(_) => {}
@@ -150,6 +154,9 @@ pub fn apply(request: &Request, live: Option<&Value>, config: &Value, force: boo
     }
     let nothing = Value::Object(Map::new());
     let mut entries = live.map(managers::read).unwrap_or_default();
+    if let Some(api_version) = request.gone_version(&entries) {
+        return Err(Error::VersionGone(api_version));
+    }
     if let Some(live) = live.filter(|_| entries.is_empty()) {
         Request { manager: "before-first-apply", ..*request }.record_update(&mut entries, &request.empty(live), live);
     }
@@ -164,7 +171,7 @@ pub fn apply(request: &Request, live: Option<&Value>, config: &Value, force: boo
     if let Some(previous) = &previous {
         new = request.without_abandoned(new, previous, entries.iter().chain([&own]));
     }
-    let differences = request.differences(&mut entries, live, &new);
+    let differences = request.differences(&entries, live, &new);
     if !force {
         request.refuse_conflicts(&mut entries, live, &differences)?;
     }
@@ -230,12 +237,15 @@ impl Request<'_> {
         if self.versions.is_some() { &entry.api_version } else { self.api_version }
     }
 
-    /// `None` if the kind no longer has this version.
-    fn shape_in(&self, api_version: &str) -> Option<Shape<'_>> {
-        match self.versions {
-            Some(versions) if api_version != self.api_version => versions.schema(api_version).map(Shape::of),
-            Some(_) | None => Some(Shape::of(self.schema)),
-        }
+    /// The first version of an entry that the kind no longer has.
+    fn gone_version(&self, entries: &[Entry]) -> Option<String> {
+        let versions = self.versions?;
+        entries.iter().map(|entry| &entry.api_version).find(|version| versions.schema(version).is_none()).cloned()
+    }
+
+    fn shape_in(&self, api_version: &str) -> Shape<'_> {
+        let other = self.versions.filter(|_| api_version != self.api_version);
+        Shape::of(other.and_then(|versions| versions.schema(api_version)).unwrap_or(self.schema))
     }
 
     fn converted<'d>(&self, document: &'d Value, api_version: &str) -> Cow<'d, Value> {
@@ -247,9 +257,7 @@ impl Request<'_> {
 
     fn follow_schema(&self, entries: &mut [Entry]) {
         for entry in entries {
-            if let Some(shape) = self.shape_in(self.version_of(entry)) {
-                shape.shorten(&mut entry.fields);
-            }
+            self.shape_in(self.version_of(entry)).shorten(&mut entry.fields);
         }
     }
 
@@ -258,7 +266,7 @@ impl Request<'_> {
     }
 
     fn difference(&self, api_version: &str, old: &Value, new: &Value) -> Difference {
-        let shape = self.shape_in(api_version).unwrap_or(Shape::of(self.schema));
+        let shape = self.shape_in(api_version);
         let [old, new] = [old, new].map(|document| self.converted(document, api_version));
         let mut difference = compare(shape, Some(&old), Some(&new));
         for set in [&mut difference.written, &mut difference.removed] {
@@ -268,10 +276,8 @@ impl Request<'_> {
         difference
     }
 
-    /// Compares in the version of the request, and in that of each entry. Removes the entries whose
-    /// version is gone.
-    fn differences(&self, entries: &mut Vec<Entry>, old: &Value, new: &Value) -> Differences {
-        entries.retain(|entry| self.shape_in(self.version_of(entry)).is_some());
+    /// Compares in the version of the request, and in that of each entry.
+    fn differences(&self, entries: &[Entry], old: &Value, new: &Value) -> Differences {
         let mut all = Differences::new();
         for version in entries.iter().map(|entry| self.version_of(entry)).chain([self.api_version]) {
             if !all.contains_key(version) {

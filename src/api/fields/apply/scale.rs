@@ -7,7 +7,8 @@ use super::set::Set;
 
 const IN_SCALE: [&str; 2] = ["spec", "replicas"];
 
-/// Returns the path of the replicas in an API version, such as `.spec.size`, if it has a `Scale`.
+/// Returns the path of the replicas in an API version, such as `.spec.size`. It is empty if the
+/// version has no `Scale`, and `None` if the kind no longer has the version.
 type Replicas<'a> = &'a dyn Fn(&str) -> Option<&'a str>;
 
 fn owns(entry: &Entry, path: &Set) -> bool {
@@ -15,7 +16,8 @@ fn owns(entry: &Entry, path: &Set) -> bool {
 }
 
 fn path_in(replicas: Replicas, api_version: &str) -> Set {
-    replicas(api_version).map(|path| Set::of_path(&Vec::from_iter(path.split('.').skip(1)))).unwrap_or_default()
+    let path = replicas(api_version).filter(|path| !path.is_empty());
+    path.map(|path| Set::of_path(&Vec::from_iter(path.split('.').skip(1)))).unwrap_or_default()
 }
 
 /// Gives `scale` an entry for each manager that owns the replicas of `parent`.
@@ -34,6 +36,7 @@ pub fn take_from_scale(parent: &mut Value, replicas: Replicas, scale: &Value) {
     let mut owners = managers::read(scale);
     owners.retain(|entry| owns(entry, &in_scale));
     let mut entries = managers::read(parent);
+    entries.retain(|entry| replicas(&entry.api_version).is_some());
     for entry in &mut entries {
         let path = path_in(replicas, &entry.api_version);
         let like = Entry { api_version: "autoscaling/v1".to_owned(), ..entry.clone() };

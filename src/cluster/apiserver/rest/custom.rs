@@ -3,7 +3,7 @@
 use clustersim_objects::kinds::data::CUSTOM_MAX;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::validation::{Flaw, Violation};
-use clustersim_objects::{Definition, Key, Object, Stored};
+use clustersim_objects::{Definition, Edition, Key, Object, Stored};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Part, Reason};
 use serde_json::{Map, Value};
@@ -51,6 +51,17 @@ impl SubmittedWrite {
         }
     }
 
+    /// An object after a write that changes nothing, which still moves it to a new storage version.
+    /// A conversion webhook does that in the review of the write.
+    pub(super) fn rewritten(&self, object: &Object) -> Object {
+        let mut object = object.clone();
+        let has_webhook = self.resource.custom.as_ref().is_some_and(|it| it.definition().has_conversion_webhook());
+        if self.edition >= Edition::Fourth && !has_webhook {
+            self.set_storage_version(&mut object);
+        }
+        object
+    }
+
     /// Refuses a valid definition if the process cannot know one more kind.
     pub(super) fn reserve_kind(&self, object: &Object) -> Result<(), ApiError> {
         match Definition::of(object) {
@@ -73,14 +84,15 @@ impl SubmittedWrite {
         let paths = self.resource.custom.as_ref()?.scale.as_ref()?;
         let mut document = live.clone();
         set_at_path(&mut document, &paths.spec_replicas, replicas.into());
-        let is_changed = document != *live;
-        let scaled = self.object(&mut document, Some((&current.object, live))).and_then(|mut object| {
+        if document == *live {
+            return Some(Ok(self.rewritten(&current.object)));
+        }
+        Some(self.object(&mut document, Some((&current.object, live))).and_then(|mut object| {
             object.meta_mut().clone_from(current.object.meta());
             object.meta_mut().generation = current.object.meta().generation.max(1) + 1;
             self.set_storage_version(&mut object);
             errors::with_violations(&self.resource, current.key.name(), Ok(object), &self.violations, true)
-        });
-        Some(if is_changed { scaled } else { Ok(Object::clone(&current.object)) })
+        }))
     }
 }
 

@@ -61,6 +61,10 @@ impl Writer<'_> {
         let live = owned.as_ref().or(live);
         apply::apply(&self.request(&seconds(self.now)), live, config, force).map_err(|error| match error {
             apply::Error::Conflicts(conflicts) => conflict_error(&conflicts),
+            apply::Error::VersionGone(version) => {
+                let why = format!("request to convert CR to an invalid group/version: {version}");
+                ApiError::new(Reason::InternalError, why)
+            }
             apply::Error::Mismatch(errors) => {
                 let object =
                     format!("{}/{}; {}", text(&meta["namespace"]), text(&meta["name"]), type_text(api_version, kind));
@@ -89,7 +93,8 @@ impl Writer<'_> {
 
     fn replicas_path(&self, api_version: &str) -> Option<&str> {
         let Some(custom) = &self.resource.custom else { return Some(".spec.replicas") };
-        custom.definition().version(api_version)?["subresources"]["scale"]["specReplicasPath"].as_str()
+        let scale = &custom.definition().version(api_version)?["subresources"]["scale"];
+        Some(scale["specReplicasPath"].as_str().unwrap_or_default())
     }
 
     /// Simulated controllers write a status too often to record that. So they get the unowned

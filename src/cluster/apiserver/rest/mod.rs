@@ -154,13 +154,13 @@ impl SubmittedWrite {
             return self.change(specs, now, submission, current);
         }
         if let Verb::Delete { key, options } = verb {
-            let mut outcome = storage::delete(&self.resource, now, key, options, self.policy, current)?;
-            if let Outcome::Put(marked) = &mut outcome
-                && self.resource.custom.as_ref().is_some_and(|custom| !custom.definition().has_conversion_webhook())
-            {
-                self.set_storage_version(Arc::make_mut(marked));
-            }
-            return Ok(outcome);
+            let outcome = storage::delete(&self.resource, now, key, options, self.policy, current)?;
+            let marked = match &outcome {
+                Outcome::Put(marked) if key.kind().is_custom() => self.rewritten(marked),
+                Outcome::Unchanged if key.kind().is_custom() => self.rewritten(&current.object),
+                Outcome::Put(_) | Outcome::Unchanged | Outcome::Delete(_) => return Ok(outcome),
+            };
+            return Ok(if marked == *current.object { Outcome::Unchanged } else { Outcome::Put(Arc::new(marked)) });
         }
         let mut outcome = write::mutate(specs, now, verb, current)?;
         if let (Outcome::Put(bound), false) = (&mut outcome, self.annotations.is_empty()) {

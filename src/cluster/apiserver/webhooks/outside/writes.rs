@@ -299,8 +299,7 @@ impl ApiServer {
             Outcome::Unchanged if review.converter.is_some() && review.edition >= Edition::Fourth => current.object,
             Outcome::Unchanged | Outcome::Delete(_) => return Ok(Reviewed::Update(revision, outcome)),
         };
-        let new = for_storage(review, &new, revision)?;
-        Ok(Reviewed::Update(revision, if new == stored.object { Outcome::Unchanged } else { Outcome::Put(new) }))
+        storing(review, &new, stored)
     }
 
     fn review_action(&mut self, number: u64, stored: &Stored, review: &mut Review) -> Result<Reviewed, Stop> {
@@ -328,10 +327,12 @@ impl ApiServer {
             && !stored.object.meta().finalizers.is_empty()
         {
             let write = self.writes.get_mut(&number).expect("the write is in progress");
-            if let Outcome::Put(marked) = write.outcome(&mut self.specs, review.began, stored)? {
-                let marked = for_storage(review, &marked, stored.revision)?;
-                return Ok(Reviewed::Update(stored.revision, Outcome::Put(marked)));
-            }
+            let marked = match write.outcome(&mut self.specs, review.began, stored)? {
+                Outcome::Put(marked) => marked,
+                Outcome::Unchanged => stored.object.clone(),
+                Outcome::Delete(_) => return Ok(Reviewed::Action),
+            };
+            return storing(review, &marked, stored);
         }
         Ok(Reviewed::Action)
     }
@@ -372,6 +373,12 @@ fn for_storage(review: &mut Review, object: &Arc<Object>, revision: Revision) ->
         Some(version) => review.converted_object(object, revision, &version),
         None => Ok(object.clone()),
     }
+}
+
+/// The end of a review that replaces the `stored` object, unless `new` is stored in the same way.
+fn storing(review: &mut Review, new: &Arc<Object>, stored: &Stored) -> Result<Reviewed, Stop> {
+    let new = for_storage(review, new, stored.revision)?;
+    Ok(Reviewed::Update(stored.revision, if new == stored.object { Outcome::Unchanged } else { Outcome::Put(new) }))
 }
 
 /// The error for a mutated document that is no object of its kind, which is not the client's fault.
