@@ -25,8 +25,8 @@ pub struct OperatorOptions {
     /// does `sim serve` in a Kubebuilder project. Can be repeated.
     #[arg(long, value_name = "[NAMESPACE/]SERVICE[=PORT]", value_parser = LocalService::parse)]
     webhook: Vec<LocalService>,
-    /// Let COMMAND act as this ServiceAccount of the manifests, or as the administrator with `none`.
-    /// Default: the administrator; for `sim shake` with a kustomization, the account of the
+    /// Let COMMAND act as this ServiceAccount of the manifests, or as the administrator with
+    /// `none`. Default: the administrator; for `sim shake` with a kustomization, the account of the
     /// operator's Deployment.
     #[arg(long, value_name = "[NAMESPACE/]NAME")]
     service_account: Option<String>,

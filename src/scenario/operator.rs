@@ -17,6 +17,8 @@ use crate::units::{format_duration, parse_duration};
 
 /// The port of controller-runtime's webhook server.
 pub const USUAL_PORT: u16 = 9443;
+/// The temporary folder of a container.
+pub(crate) const TEMPORARY: &str = "/tmp";
 /// The name that Kubebuilder gives to the container of an operator.
 const MANAGER: &str = "manager";
 /// The groups of the objects that Kubebuilder adds for other operators: certificates and monitors.
@@ -75,7 +77,7 @@ fn full_name(key: &Key) -> String {
 
 /// Whether a folder is below `/tmp`.
 pub(crate) fn is_temporary(folder: &str) -> bool {
-    let Ok(rest) = Path::new(folder).strip_prefix("/tmp") else { return false };
+    let Ok(rest) = Path::new(folder).strip_prefix(TEMPORARY) else { return false };
     rest.components().next().is_some() && rest.components().all(|part| matches!(part, Component::Normal(_)))
 }
 
@@ -166,8 +168,8 @@ impl Takeover {
             return Ok(loaded);
         }
         let changed = crate::served::load(&scenario, "--webhook")?;
-        // The first warnings have their places in the user's files. A local webhook needs no Service
-        // in the cluster, and its answers are not assumed.
+        // The first warnings have their places in the user's files. A local webhook needs no
+        // Service in the cluster, and its answers are not assumed.
         let is_local = |warning: &Warning| {
             warning.concern == Concern::Mistake && changed.warnings.iter().all(|it| it.message != warning.message)
         };
@@ -280,8 +282,9 @@ mod tests {
 
     #[test]
     fn only_a_folder_below_tmp_is_temporary() {
-        assert!(is_temporary("/tmp/k8s-webhook-server/serving-certs"));
-        for folder in ["/tmp", "/tmp/", "/tmp/../etc", "/tmpx/a", "tmp/a", "/etc/certs"] {
+        assert!(is_temporary(&format!("{TEMPORARY}/k8s-webhook-server/serving-certs")));
+        let near = ["", "/", "/../etc", "x/a"].map(|rest| format!("{TEMPORARY}{rest}"));
+        for folder in near.iter().map(String::as_str).chain(["tmp/a", "/etc/certs"]) {
             assert!(!is_temporary(folder), "{folder}");
         }
     }

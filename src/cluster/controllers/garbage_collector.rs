@@ -179,6 +179,17 @@ impl GarbageCollector {
             })
     }
 
+    /// Whether the cache lacks a custom owner. If that is deleted before its kind has been listed,
+    /// no event tells of it (`attemptToDeleteWorker`, "not yet observed via informer event").
+    fn has_unobserved_owner(&self, dependent: &Meta, cache: &Cache) -> bool {
+        dependent.owner_references.iter().any(|owner| {
+            let key = owner_key(&self.kinds, owner, &dependent.namespace);
+            self.kinds.is_open()
+                && key.is_some_and(|key| key.kind().is_custom())
+                && !self.is_solid(cache, owner, dependent)
+        })
+    }
+
     /// Learns the kind and versions of a definition, and checks the objects with such an owner.
     fn learn_kind(&mut self, definition: Definition, cache: &Cache, items: &mut Items<Key>) {
         let Some(kind) = definition.established_kind() else { return };
@@ -456,6 +467,7 @@ impl Controller for GarbageCollector {
                     decision => decision,
                 };
                 match decision {
+                    CollectionDecision::Keep if self.has_unobserved_owner(meta, cache) => return SyncResult::Retry,
                     CollectionDecision::Keep => return SyncResult::Done,
                     CollectionDecision::Release(gone) => {
                         out.send(rewrite(&live, |meta| {

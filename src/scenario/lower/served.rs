@@ -86,7 +86,10 @@ impl Lowering<'_> {
         let folder = written.certificate_folder.clone()?;
         if !crate::operator::is_temporary(&folder) {
             self.error("served.certificateFolder", format!("\"{folder:.100}\" is not below /tmp"), |error| {
-                error.expecting("a folder such as /tmp/k8s-webhook-server/serving-certs")
+                error.expecting(format!(
+                    "a folder such as {}/k8s-webhook-server/serving-certs",
+                    crate::operator::TEMPORARY
+                ))
             });
         }
         Some(folder)

@@ -147,7 +147,7 @@ impl Search<'_> {
         })
     }
 
-    /// A bug is published as soon as its repeats have ended. Its test loses the needless steps later.
+    /// A bug is published as soon as its repeats have ended. Its test loses needless steps later.
     pub fn examine(&self, suspect: &Suspect) -> Result<Examined, Setback> {
         let faults = self.fewer_faults(suspect)?;
         let (script, examined) = both(|| self.fewer_steps(&faults, &suspect.run), || self.judge(suspect, &faults));

@@ -1,5 +1,5 @@
-//! Lets controllers with a fixed port or a fixed folder run side by side, each with a loopback device
-//! and that folder of its own.
+//! Lets controllers with a fixed port or a fixed folder run side by side, each with a loopback
+//! device and that folder of its own.
 
 use std::path::Path;
 use std::{fs, io};

@@ -11,8 +11,8 @@ use super::state::Item;
 use super::trial::{Outcome, Played};
 use crate::session::troubles::Act;
 
-/// A controller is failing if it logs one error this often after its last change. controller-runtime
-/// retries eight times in the first second.
+/// A controller is failing if it logs one error this often after its last change.
+/// controller-runtime retries eight times in the first second.
 const REPEATED_ERRORS: usize = 5;
 /// The same for a request that is refused.
 const REPEATED_REFUSALS: usize = 3;
@@ -176,7 +176,7 @@ impl Undisturbed {
                     "it never writes the status of {plural}, and keeps repeating its requests (--ignore \
                      {plural}:status accepts that)"
                 ));
-            } else if lacks_status {
+            } else if lacks_status && self.doubts.is_empty() {
                 self.assumptions.push(format!("{plural} need no status: the controller never writes one"));
             }
         }

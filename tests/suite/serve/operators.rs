@@ -61,7 +61,8 @@ fn an_api_server_alone_changes_no_object_and_lists_a_new_kind_on_a_paused_clock(
 
 #[test]
 fn the_command_of_an_api_server_alone_is_told_to_use_it() {
-    let output = sim(".", &["serve", "-q", "--api-only", "--no-output", "--", "printenv", "USE_EXISTING_CLUSTER"]);
+    let folder = tempfile::tempdir().unwrap();
+    let output = sim(&folder, &["serve", "-q", "--api-only", "--no-plots", "--", "printenv", "USE_EXISTING_CLUSTER"]);
     assert!(status(&output) == 0 && printed(&output).starts_with("true\n"), "{output:?}");
     let output = sim(".", &["serve", "--api-only", "--nodes", "2"]);
     assert!(status(&output) == 2 && complaints(&output).contains("--nodes"), "{output:?}");

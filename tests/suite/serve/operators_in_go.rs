@@ -58,7 +58,8 @@ fn the_envtest_suite_of_the_example_passes_with_the_command_of_the_guide() {
     let guide = fs::read_to_string("docs/guides/envtest-suites.md").unwrap();
     let command = guide.lines().find_map(|line| line.strip_prefix("$ sim serve ")).unwrap();
     for clock in ["", "--paused"] {
-        let printed = ends_with(0, PROJECT, &format!("sim serve {clock} {command}"));
+        let out = tempfile::tempdir().unwrap();
+        let printed = ends_with(0, PROJECT, &format!("sim serve {clock} --out '{}' {command}", out.path().display()));
         assert!(printed.contains("ok  \texample.com/sites/internal/controller"), "{printed}");
     }
 }
@@ -124,7 +125,12 @@ fn public(name: &str) -> [PathBuf; 2] {
 fn the_suites_of_controller_runtime_and_jobset_pass() {
     for (name, specs) in [("client", 312), ("cache", 276), ("jobset-controller", 89), ("jobset-webhook", 41)] {
         let [suite, source] = public(&format!("{name}.test"));
-        let script = format!("sim serve -q --api-only --no-output -- '{}' -ginkgo.no-color", suite.display());
+        let out = tempfile::tempdir().unwrap();
+        let script = format!(
+            "sim serve -q --api-only --out '{}' -- '{}' -ginkgo.no-color",
+            out.path().display(),
+            suite.display()
+        );
         let printed = ends_with(0, source, &script);
         assert!(printed.contains(&format!("{specs} Passed | 0 Failed")), "{name}: {printed}");
     }

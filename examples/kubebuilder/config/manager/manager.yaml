@@ -16,5 +16,6 @@ spec:
           image: controller:latest
           args: [--webhook-host=0.0.0.0]
           ports: [{ name: webhook-server, containerPort: 9443 }]
-          volumeMounts: [{ name: certificate, mountPath: /tmp/k8s-webhook-server/serving-certs }]
+          env: [{ name: TMPDIR, value: /run }]
+          volumeMounts: [{ name: certificate, mountPath: /run/k8s-webhook-server/serving-certs }]
       volumes: [{ name: certificate, secret: { secretName: webhook-server-cert } }]
