@@ -646,8 +646,10 @@ impl ApiServer {
         };
         if succeeded {
             let object = write.object.take().expect("a successful transaction has written an object");
-            let revision = if write.is_dry_run() { write.expected } else { revision };
-            let written = Stored { key: write.key.clone(), revision, cause: write.cause, object };
+            // An update that removes the last finalizer is never stored (`deleteDuringUpdate`).
+            let is_unstored = write.is_dry_run() || (write.deletes && matches!(write.verb, Verb::Submit(_)));
+            let shown = if is_unstored { write.expected } else { revision };
+            let written = Stored { key: write.key.clone(), revision: shown, cause: write.cause, object };
             if let (true, Verb::Delete { options, .. } | Verb::Evict { options, .. }) = (write.marks, &mut write.verb) {
                 (options.uid, options.revision) = (Some(written.object.meta().uid.clone()), None);
                 write.marked = Some(Box::new(written.clone()));

@@ -27,6 +27,8 @@ const BOOKKEEPING: [&str; 6] = [
     "observedGeneration",
     "resourceVersion",
 ];
+/// The ends of the paths whose values follow from the node that the scheduler has chosen.
+const TOPOLOGY: [&str; 3] = ["topology.kubernetes.io/zone", "topology.kubernetes.io/region", "endpoints[].zone"];
 
 /// The values at each path. A list adds `[NAME]` or `[]` to a path, so its order does not count.
 pub type Fields = SortedMap<String, Vec<String>>;
@@ -318,6 +320,7 @@ fn add_fields(value: &Value, path: &str, is_node: &dyn Fn(&str) -> bool, fields:
         Value::String(text) if is_time(text) => "a time".to_owned(),
         Value::String(text) if text.parse::<IpAddr>().is_ok() => "an address".to_owned(),
         Value::String(text) if text.len() < 254 && is_node(text) => "a node".to_owned(),
+        Value::String(_) if TOPOLOGY.iter().any(|end| path.ends_with(end)) => "a zone".to_owned(),
         Value::Number(_) if path.ends_with("odePort") => "a port".to_owned(),
         Value::String(_) | Value::Number(_) | Value::Bool(_) => value.plain(""),
     };
@@ -344,6 +347,13 @@ mod tests {
             first,
             fields(json!({ "at": "2026-01-01T00:00:00Z", "ip": "10.0.0.1", "members": ["a", "b", "b"] }))
         );
+    }
+
+    #[test]
+    fn the_zone_of_a_pod_does_not_count() {
+        let fields = |label: &str, value| fields_of(&json!({ "metadata": { "labels": { label: value } } }), &|_| false);
+        assert_eq!(fields(TOPOLOGY[0], "a"), fields(TOPOLOGY[0], "b"));
+        assert_ne!(fields("zone", "a"), fields("zone", "b"));
     }
 
     #[test]

@@ -39,8 +39,8 @@ pub fn take_from_scale(parent: &mut Value, replicas: Replicas, scale: &Value) {
     entries.retain(|entry| replicas(&entry.api_version).is_some());
     for entry in &mut entries {
         let path = path_in(replicas, &entry.api_version);
-        let like = Entry { api_version: "autoscaling/v1".to_owned(), ..entry.clone() };
-        if owns(entry, &path) && managers::take(&mut owners, &like).is_none() {
+        // An update has another identity in the `Scale`, so it always gets a new entry.
+        if owns(entry, &path) && managers::take(&mut owners, entry).is_none() {
             entry.fields.subtract(&path);
         }
     }
@@ -49,8 +49,9 @@ pub fn take_from_scale(parent: &mut Value, replicas: Replicas, scale: &Value) {
     for owner in owners {
         // A real server loses the time of such an entry.
         let entry = Entry { api_version: api_version.to_owned(), time: None, fields: path.clone(), ..owner };
-        managers::take(&mut entries, &entry);
-        entries.push(entry);
+        // Of two entries with one identity, it reads only the one that has a time.
+        let older = managers::take(&mut entries, &entry).filter(|it| it.time.is_some() && !it.fields.is_empty());
+        entries.push(older.unwrap_or(entry));
     }
     managers::write(parent, entries);
 }
