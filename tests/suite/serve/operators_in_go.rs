@@ -135,3 +135,19 @@ fn the_suites_of_controller_runtime_and_jobset_pass() {
         assert!(printed.contains(&format!("{specs} Passed | 0 Failed")), "{name}: {printed}");
     }
 }
+
+#[test]
+#[ignore = "go-operators: needs SIM_KUBECTL, SIM_OPERATORS and iproute2, and takes minutes"]
+fn jobset_and_leader_worker_set_have_no_finding() {
+    let own_sample = std::path::absolute("tests/serve/shake/jobset.yaml").unwrap();
+    let shipped_sample = Path::new("config/samples/leaderworkerset_v1_leaderworkerset.yaml");
+    for (name, top, sample) in [("jobset", ".", own_sample.as_path()), ("lws", "..", shipped_sample)] {
+        let [operator, package] = public(name);
+        let out = tempfile::tempdir().unwrap();
+        let [operator, sample, out] = [&operator, sample, out.path()].map(Path::display);
+        let search = format!("sim shake config/default '{sample}' --out '{out}' --patience 30s --budget 5");
+        // They listen on all addresses, so they get a network of their own.
+        let apart = r#"unshare --map-root-user --net sh -c 'ip link set lo up && exec "$@"' -"#;
+        ends_with(0, package.join(top), &format!("{apart} {search} -- '{operator}' --leader-elect=false"));
+    }
+}

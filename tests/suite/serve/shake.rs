@@ -23,14 +23,14 @@ const CLASSIC: &str = "exec python3 -BS tests/serve/shake/classic.py";
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 /// `line` has the scenario and options. `controller` is a command of the shell.
-pub(super) fn command(line: &str, out: &Path, controller: &str) -> Command {
+fn command(line: &str, out: &Path, controller: &str) -> Command {
     let mut command = Command::new(SIM);
     command.args(["shake", "--json", "--out"]).arg(out).args(line.split(' ')).args(["--", "sh", "-c", controller]);
     command
 }
 
 #[track_caller]
-pub(super) fn shake(line: &str, out: &Path, controller: &str, expected: i32) -> Value {
+fn shake(line: &str, out: &Path, controller: &str, expected: i32) -> Value {
     let output = command(line, out, controller).output().unwrap();
     assert_eq!(status(&output), expected, "{controller}: {}{:.3000}", complaints(&output), printed(&output));
     printed(&output).parse().unwrap()
