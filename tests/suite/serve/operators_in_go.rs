@@ -70,12 +70,12 @@ fn a_served_project_has_its_webhooks_and_its_role_and_replays() {
     build_example();
     let out = tempfile::tempdir().unwrap();
     let test = "sites >&2 & trap \"kill $!\" EXIT
-        for _ in $(seq 100); do kubectl apply -f config/samples && break; sleep 0.2; done
-        kubectl wait site/blog --for condition=Ready
-        kubectl get sites.v1beta1.web.example.com blog -o jsonpath={.spec}
+        kubectl wait -n default site/blog --for create
+        kubectl wait -n default site/blog --for condition=Ready
+        kubectl get -n default sites.v1beta1.web.example.com blog -o jsonpath={.spec}
         kubectl auth can-i list nodes || true";
     let options = format!("-q --no-plots --service-account controller-manager --out '{}/served'", out.path().display());
-    let printed = ends_with(0, PROJECT, &format!("sim serve {options} config/default -- bash -ec '{test}'"));
+    let printed = ends_with(0, PROJECT, &format!("sim serve {options} . -- bash -ec '{test}'"));
     assert!(printed.contains(r#"{"image":"nginx:1.29","size":2,"title":"Blog"}no"#), "{printed}");
     assert_eq!(status(&sim(&out, &["run", "served/scenario.json", "--no-plots", "--out", "again"])), 0);
     let digest = |run: &str| {

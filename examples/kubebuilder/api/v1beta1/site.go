@@ -14,7 +14,9 @@ import (
 
 // AddToScheme registers these types.
 func AddToScheme(scheme *runtime.Scheme) error {
-	scheme.AddKnownTypes(schema.GroupVersion{Group: v1.GroupVersion.Group, Version: "v1beta1"}, &Site{})
+	version := schema.GroupVersion{Group: v1.GroupVersion.Group, Version: "v1beta1"}
+	scheme.AddKnownTypes(version, &Site{})
+	metav1.AddToGroupVersion(scheme, version)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
+	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 	metrics "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	server "sigs.k8s.io/controller-runtime/pkg/webhook"
 
@@ -40,6 +41,7 @@ func eventually(t *testing.T, attempt func() error) {
 
 // start runs the operator against envtest, and returns a client without a cache.
 func start(t *testing.T) client.Client {
+	ctrl.SetLogger(zap.New())
 	must(t, errors.Join(v1.AddToScheme(scheme.Scheme), v1beta1.AddToScheme(scheme.Scheme)))
 	environment := &envtest.Environment{
 		CRDDirectoryPaths:     []string{"../../config/crd/sites.yaml"},
