@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::gap::Gap;
 use super::random::{self, Place, Snapshot};
 use super::reference::{Expected, ExpectedGroup, Field, Group, Reference, deletions, plural_of};
-use super::state::{DELETION, Item, SECRET};
+use super::state::{DELETION, HEALTHY, Item, SECRET};
 use crate::session::troubles::Trace;
 
 /// Objects are named `PLURAL/NAME`, with `*` for a random word.
@@ -246,6 +246,9 @@ impl Comparison<'_> {
         let paths: SortedSet<&String> = group.fields.keys().chain(expected.fields.keys()).collect();
         let mut all = Vec::new();
         for path in paths.into_iter().filter(|path| has_own_status || !path.starts_with("status.")) {
+            if is_of_passed_condition(path, group, expected) {
+                continue;
+            }
             let found = group.fields.get(path).cloned().unwrap_or_default();
             let wanted = match expected.fields.get(path) {
                 None => Vec::new(),
@@ -267,6 +270,20 @@ impl Comparison<'_> {
     }
 }
 
+/// Whether a path belongs to a condition such as `Progressing` that is false on one side, and
+/// absent on the other. A controller that misses a passing state never adds its condition.
+fn is_of_passed_condition(path: &str, group: &Group, expected: &ExpectedGroup) -> bool {
+    let Some((name, _)) = path.strip_prefix("status.conditions[").and_then(|rest| rest.split_once(']')) else {
+        return false;
+    };
+    let status = format!("status.conditions[{name}].status");
+    let values = match (group.fields.get(&status), expected.fields.get(&status)) {
+        (Some(values), None) | (None, Some(Field::Exactly(values))) => values,
+        (Some(_), Some(_)) | (None, Some(Field::Exists | Field::MayExist) | None) => return false,
+    };
+    !HEALTHY.contains(&name) && values.iter().all(|value| value == "False")
+}
+
 fn public(values: Vec<String>) -> Vec<String> {
     values.into_iter().map(|value| if value.starts_with(SECRET) { "a secret".to_owned() } else { value }).collect()
 }
@@ -280,6 +297,27 @@ mod tests {
 
     fn site(name: &str, status: Value) -> Item {
         Item::site(name, json!({ "status": status }))
+    }
+
+    #[test]
+    fn a_false_condition_may_be_absent_unless_it_tells_the_health() {
+        for (name, status, is_alike) in
+            [("Progressing", "False", true), ("Progressing", "True", false), ("Ready", "False", false)]
+        {
+            let with = site("a", json!({ "conditions": [{ "type": name, "status": status, "reason": "Any" }] }));
+            let without = site("a", json!({}));
+            for (usual, found) in [(&with, &without), (&without, &with)] {
+                let reference = Reference::of(&[&[Played { items: vec![usual.clone()], ..Played::default() }]]);
+                let comparison = Comparison {
+                    reference: &reference,
+                    expected: &reference.stages[0],
+                    written: &SortedSet::new(),
+                    before: &Snapshot::default(),
+                    gap: None,
+                };
+                assert_eq!(comparison.differences(&[found], &Trace::new()).is_empty(), is_alike, "{name} {status}");
+            }
+        }
     }
 
     #[test]

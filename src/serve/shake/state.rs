@@ -18,6 +18,8 @@ use crate::session::troubles::short_name;
 /// The resources that are neither disturbed nor compared.
 pub const NOISE: [&str; 2] = ["events", "leases"];
 pub const DELETION: &str = "metadata.deletionTimestamp";
+/// The conditions that are true while an object is healthy.
+pub const HEALTHY: [&str; 4] = ["Ready", "Available", "Synced", "Reconciled"];
 /// The fields that are left out, at any depth.
 const BOOKKEEPING: [&str; 6] = [
     "deployment.kubernetes.io/revision",

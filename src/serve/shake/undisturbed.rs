@@ -7,7 +7,7 @@ use clustersim_scenario::operator::USUAL_PORT;
 use clustersim_simulator::engine::plan::ClientVerb;
 use serde::Serialize;
 
-use super::state::Item;
+use super::state::{HEALTHY, Item};
 use super::trial::{Outcome, Played};
 use crate::session::troubles::Act;
 
@@ -16,7 +16,6 @@ use crate::session::troubles::Act;
 const REPEATED_ERRORS: usize = 5;
 /// The same for a request that is refused.
 const REPEATED_REFUSALS: usize = 3;
-const HEALTHY: [&str; 4] = ["Ready", "Available", "Synced", "Reconciled"];
 const UNHEALTHY: [&str; 4] = ["Degraded", "Failed", "Error", "Stalled"];
 
 #[derive(Default, Serialize)]

@@ -136,18 +136,38 @@ fn the_suites_of_controller_runtime_and_jobset_pass() {
     }
 }
 
+/// Searches a public operator with its own kustomization, which is in the folder `top` of its
+/// package.
+fn search_public(name: &str, top: &str, sample: &Path) -> Value {
+    let [operator, package] = public(name);
+    let out = tempfile::tempdir().unwrap();
+    let [operator, sample, out] = [&operator, sample, out.path()].map(Path::display);
+    let search = format!("sim shake config/default '{sample}' --json --out '{out}' --patience 30s --budget 5");
+    // It listens on all addresses, so it gets a network of its own.
+    let apart = r#"unshare --map-root-user --net sh -c 'ip link set lo up && exec "$@"' -"#;
+    let script = format!("{apart} {search} -- '{operator}' --leader-elect=false");
+    let output = shell(package.join(top), &script).output().unwrap();
+    let report: Value = printed(&output).parse().unwrap_or_else(|_| panic!("{}", complaints(&output)));
+    assert!(report["complete"] == true && report.list("doubts").is_empty() && report.list("tried").len() > 100);
+    report
+}
+
 #[test]
 #[ignore = "go-operators: needs SIM_KUBECTL, SIM_OPERATORS and iproute2, and takes minutes"]
-fn jobset_and_leader_worker_set_have_no_finding() {
-    let own_sample = std::path::absolute("tests/serve/shake/jobset.yaml").unwrap();
-    let shipped_sample = Path::new("config/samples/leaderworkerset_v1_leaderworkerset.yaml");
-    for (name, top, sample) in [("jobset", ".", own_sample.as_path()), ("lws", "..", shipped_sample)] {
-        let [operator, package] = public(name);
-        let out = tempfile::tempdir().unwrap();
-        let [operator, sample, out] = [&operator, sample, out.path()].map(Path::display);
-        let search = format!("sim shake config/default '{sample}' --out '{out}' --patience 30s --budget 5");
-        // They listen on all addresses, so they get a network of their own.
-        let apart = r#"unshare --map-root-user --net sh -c 'ip link set lo up && exec "$@"' -"#;
-        ends_with(0, package.join(top), &format!("{apart} {search} -- '{operator}' --leader-elect=false"));
+fn jobset_has_no_finding() {
+    let report = search_public("jobset", ".", &std::path::absolute("tests/serve/shake/jobset.yaml").unwrap());
+    assert_eq!(report["verdict"], "noBugFound", "{:#}", report["findings"]);
+}
+
+#[test]
+#[ignore = "go-operators: needs SIM_KUBECTL, SIM_OPERATORS and iproute2, and takes minutes"]
+fn leader_worker_set_has_only_its_known_bugs() {
+    let report = search_public("lws", "..", Path::new("config/samples/leaderworkerset_v1_leaderworkerset.yaml"));
+    for finding in report.list("findings") {
+        // It creates a revision in each pass until its cache has the StatefulSet.
+        let has_surplus_revision = finding["differences"][0].text("object").starts_with("controllerrevisions/");
+        // It reads the readiness of pods from its cache, but ignores the events that change it.
+        let has_old_status = finding.text("summary").contains("its watch of pods stalled");
+        assert!(has_surplus_revision || has_old_status, "{finding:#}");
     }
 }
