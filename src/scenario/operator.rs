@@ -174,7 +174,8 @@ impl Takeover {
             warning.concern == Concern::Mistake && changed.warnings.iter().all(|it| it.message != warning.message)
         };
         let warnings = Vec::from_iter(loaded.warnings.iter().filter(|it| !is_local(it)).cloned());
-        Ok(Loaded { warnings, ..changed })
+        let assumptions = still_assumed(&loaded.assumptions, &changed.assumptions);
+        Ok(Loaded { warnings, assumptions, ..changed })
     }
 
     /// The new value of `served.serviceAccount`, if there is one.
@@ -198,14 +199,23 @@ impl Takeover {
                 let Some(found) = found else {
                     let message = format!("the manifests have no ServiceAccount \"{name:.130}\"");
                     let error = InputError::new("--service-account", None, "", message);
-                    return Err(error
-                        .expecting(format!("one of {}", json!(accounts)))
-                        .suggesting(name, accounts.iter().map(String::as_str)));
+                    return Err(error.expecting(format!("one of {}", json!(accounts))).suggesting(
+                        name,
+                        accounts.iter().flat_map(|full| [full.as_str(), full.rsplit('/').next().unwrap_or(full)]),
+                    ));
                 };
                 Ok(Some(found.as_str().into()))
             }
         }
     }
+}
+
+/// The assumptions after a change. The earlier ones have their places in the user's files, or have
+/// none because they are about the whole input.
+fn still_assumed(before: &[Warning], after: &[Warning]) -> Vec<Warning> {
+    let is_in = |all: &[Warning], one: &Warning| all.iter().any(|other| other.message == one.message);
+    let kept = before.iter().filter(|it| it.place.is_none() || is_in(after, it));
+    kept.chain(after.iter().filter(|it| !is_in(before, it))).cloned().collect()
 }
 
 /// The Deployment stays, since an operator may read its own.

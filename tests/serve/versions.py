@@ -235,6 +235,6 @@ class History:
 
 
 if __name__ == "__main__":
-    first, count = map(int, sys.argv[1:] or [1, 4])
+    first, count = map(int, sys.argv[1:] or ["1", "4"])
     for history in [History(seed) for seed in range(first, first + count)]:
         history.play()
