@@ -246,9 +246,6 @@ impl Comparison<'_> {
         let paths: SortedSet<&String> = group.fields.keys().chain(expected.fields.keys()).collect();
         let mut all = Vec::new();
         for path in paths.into_iter().filter(|path| has_own_status || !path.starts_with("status.")) {
-            if is_of_passed_condition(path, group, expected) {
-                continue;
-            }
             let found = group.fields.get(path).cloned().unwrap_or_default();
             let wanted = match expected.fields.get(path) {
                 None => Vec::new(),
@@ -258,6 +255,9 @@ impl Comparison<'_> {
             };
             let mut own_paths = group.items.iter().flat_map(|item| item.fields.keys());
             let path = own_paths.find(|own| self.reference.masked(own) == *path).unwrap_or(path).clone();
+            if self.is_of_passed_condition(&path, group, expected) {
+                continue;
+            }
             all.push(Difference::Field {
                 object: title.to_owned(),
                 path,
@@ -268,20 +268,22 @@ impl Comparison<'_> {
         }
         all
     }
-}
 
-/// Whether a path belongs to a condition such as `Progressing` that is false on one side, and
-/// absent on the other. A controller that misses a passing state never adds its condition.
-fn is_of_passed_condition(path: &str, group: &Group, expected: &ExpectedGroup) -> bool {
-    let Some((name, _)) = path.strip_prefix("status.conditions[").and_then(|rest| rest.split_once(']')) else {
-        return false;
-    };
-    let status = format!("status.conditions[{name}].status");
-    let values = match (group.fields.get(&status), expected.fields.get(&status)) {
-        (Some(values), None) | (None, Some(Field::Exactly(values))) => values,
-        (Some(_), Some(_)) | (None, Some(Field::Exists | Field::MayExist) | None) => return false,
-    };
-    !HEALTHY.contains(&name) && values.iter().all(|value| value == "False")
+    /// Whether a path belongs to a condition such as `Progressing` that is false on one side, and
+    /// absent on the other. A controller that misses a passing state never adds its condition.
+    fn is_of_passed_condition(&self, path: &str, group: &Group, expected: &ExpectedGroup) -> bool {
+        let Some((name, _)) = path.strip_prefix("status.conditions[").and_then(|rest| rest.split_once(']')) else {
+            return false;
+        };
+        let status = format!("status.conditions[{name}].status");
+        let found = Vec::from_iter(group.items.iter().filter_map(|item| item.fields.get(&status)).flatten().cloned());
+        let values = match expected.fields.get(&self.reference.masked(&status)) {
+            None if !found.is_empty() => &found,
+            Some(Field::Exactly(values)) if found.is_empty() => values,
+            None | Some(Field::Exactly(_) | Field::Exists | Field::MayExist) => return false,
+        };
+        !HEALTHY.contains(&name) && values.iter().all(|value| value == "False")
+    }
 }
 
 fn public(values: Vec<String>) -> Vec<String> {
