@@ -54,6 +54,11 @@ fn runs_overlap_and_leave_their_table_and_picture() {
         command.current_dir(&folder).args(arguments).arg("--runtime=process").output().expect("sim starts")
     };
     sim(&["calibrate", "--quick", "--out=profile.json"]);
+    // Runs don't overlap on a slow host, and other tests may have delayed the probe of its speed.
+    let file = folder.path().join("profile.json");
+    let mut profile: serde_json::Value = std::fs::read_to_string(&file).expect("a profile").parse().expect("JSON");
+    profile["probe"][0]["nanos"] = [700_000].into();
+    std::fs::write(&file, profile.to_string()).expect("the folder is writable");
     let short = ["--repeat=2", "--seeds=5", "--set=duration=9s", "--set=traffic=[]", "--tolerance-ms=2000"];
     let run = sim(&[&["validate", "validate-smoke", "--profile=profile.json"][..], &short].concat());
     let said = text(&run.stdout) + &text(&run.stderr);
