@@ -47,11 +47,9 @@ pub fn take_from_scale(parent: &mut Value, replicas: Replicas, scale: &Value) {
     let api_version = parent["apiVersion"].as_str().unwrap_or_default();
     let path = path_in(replicas, api_version);
     for owner in owners {
-        // A real server loses the time of such an entry.
-        let entry = Entry { api_version: api_version.to_owned(), time: None, fields: path.clone(), ..owner };
-        // Of two entries with one identity, it reads only the one that has a time.
-        let older = managers::take(&mut entries, &entry).filter(|it| it.time.is_some() && !it.fields.is_empty());
-        entries.push(older.unwrap_or(entry));
+        // A real server loses the time of such an entry. It also keeps an older one with the same
+        // identity, which hides this one from the next write.
+        entries.push(Entry { api_version: api_version.to_owned(), time: None, fields: path.clone(), ..owner });
     }
     managers::write(parent, entries);
 }
