@@ -43,7 +43,7 @@ fn run(
 }
 
 /// The manifests of a kustomization of the user's own, as `make deploy` would apply them.
-pub fn build_own(folder: &str) -> Result<Vec<u8>, Failure> {
+pub fn build_kustomization(folder: &str) -> Result<Vec<u8>, Failure> {
     let temporary = tempfile::tempdir().map_err(|error| Failure::Lacking(error.to_string()))?;
     let programs =
         [no_cluster::command("kustomize", temporary.path())?, no_cluster::command("kubectl", temporary.path())?];

@@ -38,7 +38,7 @@ use files::Files;
 use render::{HELMFILES, Problem, Renderer};
 
 pub use addresses::source;
-pub use kustomize::build_own as build_kustomization;
+pub use kustomize::build_kustomization;
 pub use no_cluster::OVERRIDES;
 
 /// How far back a version of a broken build is looked for that can be rendered.

@@ -301,6 +301,18 @@ mod tests {
         Item::site(name, json!({ "status": status }))
     }
 
+    /// The differences from the first stage of the reference.
+    fn compared(reference: &Reference, items: &[&Item]) -> Vec<Difference> {
+        let comparison = Comparison {
+            reference,
+            expected: &reference.stages[0],
+            written: &SortedSet::new(),
+            before: &Snapshot::default(),
+            gap: None,
+        };
+        comparison.differences(items, &Trace::new())
+    }
+
     #[test]
     fn a_false_condition_may_be_absent_unless_it_tells_the_health() {
         for (name, status, is_alike) in
@@ -310,14 +322,7 @@ mod tests {
             let without = site("a", json!({}));
             for (usual, found) in [(&with, &without), (&without, &with)] {
                 let reference = Reference::of(&[&[Played { items: vec![usual.clone()], ..Played::default() }]]);
-                let comparison = Comparison {
-                    reference: &reference,
-                    expected: &reference.stages[0],
-                    written: &SortedSet::new(),
-                    before: &Snapshot::default(),
-                    gap: None,
-                };
-                assert_eq!(comparison.differences(&[found], &Trace::new()).is_empty(), is_alike, "{name} {status}");
+                assert_eq!(compared(&reference, &[found]).is_empty(), is_alike, "{name} {status}");
             }
         }
     }
@@ -327,13 +332,6 @@ mod tests {
         let usual = |random: &str| site(&format!("a-{random}"), json!({ "phase": "Up", "token": random }));
         let runs = ["x1", "x2"].map(|random| [Played { items: vec![usual(random)], ..Played::default() }]);
         let reference = Reference::of(&[&runs[0], &runs[1]]);
-        let comparison = Comparison {
-            reference: &reference,
-            expected: &reference.stages[0],
-            written: &SortedSet::new(),
-            before: &Snapshot::default(),
-            gap: None,
-        };
         for (items, words) in [
             (vec![usual("x3")], ""),
             (vec![], "sites/a-* is missing"),
@@ -349,7 +347,7 @@ mod tests {
                 "status.error of sites/a-* stays 1, not unset",
             ),
         ] {
-            let found = comparison.differences(&Vec::from_iter(&items), &Trace::new());
+            let found = compared(&reference, &Vec::from_iter(&items));
             assert_eq!(String::from_iter(found.iter().map(Difference::to_string)), words);
         }
     }

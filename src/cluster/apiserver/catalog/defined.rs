@@ -32,7 +32,7 @@ pub struct Custom {
     /// The index in `spec.versions`.
     nth: usize,
     api_version: Name,
-    /// Those of all versions. Each is built on first use, because some have a megabyte.
+    /// The schema of each version. The server builds it on first use, since it can have a megabyte.
     schemas: Arc<[OnceLock<Schema>]>,
 }
 
