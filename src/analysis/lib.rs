@@ -10,7 +10,8 @@
 //! | [`model`] | the timelines of pods, nodes, workloads and requests |
 //! | [`jobs`], [`fleet`], [`clients`], [`containers`] | those of Jobs, machines, etcd's clients and Docker containers |
 //! | [`availability`], [`recovery`], [`failures`], [`waiting`] | what was missing or failed, and for how long |
-//! | [`batch`] | the waits of the pods of traces and Jobs |
+//! | [`batch`] | the waits and the goodput of the jobs of traces, and of Jobs |
+//! | [`queued`] | the jobs in the queues of Kueue |
 //! | [`levels`] | the pods that each workload, Service and PodDisruptionBudget really had |
 //! | [`buckets`] | the requests to a Service, by the second or by quiet stretches |
 //! | [`incidents`] | the availability of each Service and workload |
@@ -55,6 +56,7 @@ pub mod model;
 pub mod options;
 pub mod origin;
 pub mod overloads;
+pub mod queued;
 pub mod recovery;
 pub mod signs;
 pub mod symptoms;

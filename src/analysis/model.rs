@@ -10,7 +10,7 @@ use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Fact, Subject, TrafficSpan, What};
 use clustersim_protocol::wire::reasons::StepRole;
 use clustersim_protocol::wire::scaling::{Removal, Scaling};
-use clustersim_simulator::engine::record::statuses::PodRequests;
+use clustersim_simulator::engine::record::statuses::{PodJob, PodRequests};
 use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 
 use crate::availability::{Shortage, shortages};
@@ -56,6 +56,7 @@ pub struct Model<'r> {
     pub(crate) first_removal: Time,
     pub(crate) answer: std::sync::OnceLock<crate::harms::Answer>,
     pub(crate) batch: std::sync::OnceLock<crate::batch::BatchPods>,
+    pub(crate) queued: std::sync::OnceLock<Vec<crate::queued::QueuedJob>>,
     pub(crate) blames: std::sync::OnceLock<crate::failures::Blames>,
     pub(crate) levels: std::sync::OnceLock<crate::levels::Levels>,
     pub(crate) measures: std::sync::OnceLock<crate::harms::Measures>,
@@ -98,6 +99,8 @@ pub struct Pod<'r> {
     pub exits: Vec<usize>,
     /// The requests with which it was created. `None` in real runs, and in records up to 0.5.0.
     pub requests: Option<&'r PodRequests>,
+    /// Its gang and its recorded wait, if it has either.
+    pub job: Option<&'r PodJob>,
     /// The position of its labels in the statuses of the record.
     pub(crate) labels: Option<usize>,
 }
@@ -324,6 +327,7 @@ impl<'r> Model<'r> {
             loads: loads(record),
             ramps: ramps(record),
             batch: Default::default(),
+            queued: Default::default(),
             blames: Default::default(),
             answer: Default::default(),
             levels: Default::default(),
@@ -457,6 +461,7 @@ impl<'r> Model<'r> {
         let mut new_labels = record.inventory.statuses.pod_labels.iter().enumerate().peekable();
         let mut new_requests = record.inventory.statuses.pod_requests.iter().peekable();
         let mut requests = None;
+        let mut new_jobs = record.inventory.statuses.pod_jobs.iter().peekable();
         let mut labels_of: Map<Option<&'r Key>, usize> = Map::default();
         for (index, entry) in record.facts.iter().enumerate() {
             let at = entry.at;
@@ -522,7 +527,8 @@ impl<'r> Model<'r> {
                         if let Some((_, own)) = new_requests.next_if(|(created, _)| *created <= entry.id) {
                             requests = Some(own);
                         }
-                        self.pods.push(Pod { labels, requests, ..Pod::new(key, uid, workload, at) });
+                        let job = new_jobs.next_if(|(created, _)| *created <= entry.id).map(|(_, job)| job);
+                        self.pods.push(Pod { labels, requests, job, ..Pod::new(key, uid, workload, at) });
                         continue;
                     }
                     if last_pod.is_none_or(|(last, _)| last != key) {
@@ -636,6 +642,7 @@ impl<'r> Pod<'r> {
             app_started: None,
             exits: Vec::new(),
             requests: None,
+            job: None,
             labels: None,
         }
     }

@@ -19,8 +19,9 @@ pub struct PlainOptions {
     /// For a trace, the default suits its largest pod.
     #[arg(long, value_name = "RESOURCES", value_parser = node_size)]
     node_size: Option<Value>,
-    /// Apply the manifests to this cluster instead: a dump or a scenario.
-    #[arg(long, value_name = "CLUSTER", conflicts_with_all = ["nodes", "node_size"])]
+    /// Apply the manifests to this cluster instead: a dump or a scenario. For a trace: a file or a
+    /// folder with the queues of Kueue.
+    #[arg(long, value_name = "CLUSTER")]
     cluster: Option<String>,
     /// Also read the subfolders of a folder.
     #[arg(long, short = 'R')]

@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 
+use clustersim_kueue::setup::KueueKind;
 use clustersim_objects::Kind;
 use clustersim_objects::Pod;
 use serde_json::{Value, json};
@@ -33,6 +34,10 @@ pub fn object(kind: Kind, api_version: &str, object: &mut Value) {
         keep(object, "/spec", &["taints", "unschedulable"]);
     } else if kind == Kind::node_pool() || kind.name() == "Ingress" {
         remove(object, "", &["status"]);
+    } else if KueueKind::of(kind) == Some(KueueKind::Workload) {
+        workload(object);
+    } else if KueueKind::of(kind).is_some() {
+        remove(object, "", &["status"]);
     } else if kind.is_read_by_karpenter() {
         keep(object, "/status", &["subnets"]);
         items(object, "/status/subnets").for_each(|subnet| keep(subnet, "", &["zone"]));
@@ -49,6 +54,19 @@ pub fn object(kind: Kind, api_version: &str, object: &mut Value) {
     } else if api_version == "policy/v1beta1" && object["spec"]["selector"] == json!({}) {
         // In this version an empty selector matches no pod; in `policy/v1` it matches all.
         remove(object, "/spec", &["selector"]);
+    }
+}
+
+/// Keeps the admission of one of Kueue's Workloads, unless it has finished, and what that has
+/// changed in the pods.
+fn workload(object: &mut Value) {
+    let has_finished = items(object, "/status/conditions").any(|it| it["type"] == "Finished" && it["status"] == "True");
+    keep(object, "/status", if has_finished { &[] } else { &["admission"] });
+    keep(object, "/spec", &["podSets", "active"]);
+    for set in items(object, "/spec/podSets") {
+        keep(set, "", &["template"]);
+        keep(set, "/template", &["spec"]);
+        keep(set, "/template/spec", &["nodeSelector", "tolerations"]);
     }
 }
 

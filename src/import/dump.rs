@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use clustersim_base::{Set, SortedMap, SortedSet};
+use clustersim_kueue::setup::configuration;
 use clustersim_manifest::{InputError, Place, Syntax, redact};
 use clustersim_objects::Kind;
 use clustersim_objects::resource::group_of;
@@ -428,7 +429,8 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
         return None;
     }
     let of_karpenter = autoscaling::karpenter_kind(&api_version, &kind_name);
-    let kind = of_karpenter.or_else(|| kinds::built_in(&api_version, &kind_name));
+    let of_kueue = kinds::of_kueue(&api_version, &kind_name);
+    let kind = of_karpenter.or(of_kueue).or_else(|| kinds::built_in(&api_version, &kind_name));
     let group = kind.map_or(group_of(&api_version), |kind| kind.group());
     let qualified = if group.is_empty() { kind_name.clone() } else { format!("{kind_name}.{group}") };
     let is_ignored =
@@ -449,7 +451,7 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
         shown_file: context.file.clone(),
         line,
         is_not_modelled: kind.and_then(Kind::number).is_none()
-            && !(is_ignored || of_karpenter.is_some() || clue.is_some())
+            && !(is_ignored || of_karpenter.or(of_kueue).is_some() || clue.is_some())
             && !kind.is_some_and(|kind| kind.is_read_by_admission() || kinds::is_of_network(kind)),
         has_pod_template,
         owners,
@@ -469,7 +471,10 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, DumpObjec
             |kind| {
                 clean::object(kind, &api_version, &mut value);
                 let is_small_config = || kind.name() == "ConfigMap" && value.to_string().len() < LARGEST_CONFIG;
-                if !(context.keeps_values && is_small_config()) {
+                let is_of_kueue = kind.name() == "ConfigMap"
+                    && value["data"][configuration::KEY].is_string()
+                    && name.starts_with(configuration::CONFIG_MAP);
+                if !(is_of_kueue || (context.keeps_values && is_small_config())) {
                     redact::data(&mut value);
                 }
                 if !context.keeps_values || kind.name() == "Secret" {

@@ -2,6 +2,7 @@
 //!
 //! An empty typed list, such as a `JobList` without items, proves that its kind has no objects.
 
+use clustersim_kueue::setup::KueueKind;
 use clustersim_objects::Kind;
 use clustersim_objects::resource::group_of;
 use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
@@ -76,6 +77,11 @@ pub fn built_in(api_version: &str, name: &str) -> Option<Kind> {
         .find(|kind| kind.name() == name && (kind.group() == group || group == "extensions" || api_version.is_empty()))
 }
 
+pub fn of_kueue(api_version: &str, name: &str) -> Option<Kind> {
+    let is_in_group = group_of(api_version) == clustersim_kueue::setup::GROUP;
+    is_in_group.then(|| Kind::find(api_version, name)).flatten().filter(|kind| KueueKind::of(*kind).is_some())
+}
+
 /// Whether the simulated components create the objects of this kind themselves.
 pub fn is_derived(name: &str) -> bool {
     ["Lease", "EndpointSlice", "Endpoints", "VolumeAttachment", "ControllerRevision", "Event"].contains(&name)
@@ -87,6 +93,7 @@ pub fn is_kept(kind: Kind) -> bool {
     (is_read && !is_derived(kind.name()))
         || kind.is_read_by_admission()
         || is_of_network(kind)
+        || KueueKind::of(kind).is_some()
         || ["ConfigMap", "Secret"].contains(&kind.name())
 }
 

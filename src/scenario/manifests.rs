@@ -9,6 +9,7 @@
 use std::sync::Arc;
 
 use clustersim_base::{KubernetesVersion, Name};
+use clustersim_kueue::setup::{KueueKind, checks, configuration, specs};
 use clustersim_manifest::check::{self, Check, Unknown};
 use clustersim_manifest::kinds::{self, UsedKinds};
 use clustersim_manifest::upstream::{Type, first_release_with, without_nulls};
@@ -339,7 +340,10 @@ impl Reader<'_> {
         let is_of_network =
             ["NetworkPolicy", "Ingress", "HTTPRoute"].contains(&kind.name()) || node.at("data.Corefile").is_some();
         let name = kind.qualified_name();
-        if let Some(message) = crate::custom_kinds::missing_pods(kind, &node.to_json()) {
+        let has_configuration = node.get("data").is_some_and(|data| data.get(configuration::KEY).is_some());
+        if KueueKind::of(kind).is_some() || has_configuration {
+            self.check_queue(kind, node, path);
+        } else if let Some(message) = crate::custom_kinds::missing_pods(kind, &node.to_json()) {
             self.kinds.is_first(kind);
             self.warn(Concern::Workload(name), (node, path), &Path::new("kind"), message);
         } else if !is_pull_secret && !is_of_network && !kind.is_read_by_admission() && self.kinds.is_first(kind) {
@@ -361,6 +365,28 @@ impl Reader<'_> {
                 self.warn(Concern::Other, (node, path), &Path::new("metadata"), message);
             }
         }
+    }
+
+    /// Reports what Kueue refuses in one of its objects.
+    fn check_queue(&mut self, kind: Kind, node: &Node, path: &Path) {
+        let check: Check = match KueueKind::of(kind) {
+            Some(KueueKind::ClusterQueue) => &check::is_a::<specs::ClusterQueueSpec>,
+            Some(KueueKind::Cohort) => &check::is_a::<specs::CohortSpec>,
+            Some(KueueKind::LocalQueue) => &check::is_a::<specs::LocalQueueSpec>,
+            Some(KueueKind::ResourceFlavor) => &check::is_a::<specs::FlavorSpec>,
+            Some(KueueKind::Topology) => &check::is_a::<specs::TopologySpec>,
+            Some(KueueKind::WorkloadPriorityClass) => &|_| Ok(()),
+            Some(KueueKind::Workload) | None => return,
+        };
+        let written = without_nulls(node);
+        let (mut errors, _) = check::read(check, self.file, &mut Pruned::new(written.clone()), Some("spec"), path);
+        if let Some(object) = Object::from_json_as(kind, written.to_json()).ok().filter(|_| errors.is_empty()) {
+            for (field, why) in checks::mistakes(&object) {
+                let place = node.place_of(&field).or(node.place);
+                errors.push(InputError::new(self.file, place, path.join(&field).as_str(), why));
+            }
+        }
+        errors.into_iter().for_each(|error| self.errors.push(error));
     }
 
     fn check_data(&mut self, kind: Kind, object: Option<&Object>, written: Written) {

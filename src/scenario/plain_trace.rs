@@ -1,5 +1,7 @@
 //! The scenario that a trace stands for if it is the whole input.
 
+use std::io::Read;
+
 use serde_json::json;
 
 use crate::{Source, name_from};
@@ -9,8 +11,17 @@ fn format(file: &str) -> Option<&'static str> {
     match file.to_ascii_lowercase().trim_end_matches(".gz").rsplit_once('.')? {
         (_, "csv" | "tsv") => Some("csv"),
         (_, "swf") => Some("swf"),
+        (_, "txt" | "psv") if is_of_slurm(file) => Some("csv"),
         _ => None,
     }
+}
+
+/// Whether a file begins like the output of `sacct --parsable2`.
+fn is_of_slurm(file: &str) -> bool {
+    let mut start = Vec::new();
+    let read = std::fs::File::open(file).and_then(|opened| opened.take(4096).read_to_end(&mut start));
+    let text = String::from_utf8_lossy(&start);
+    read.is_ok() && text.lines().next().is_some_and(|header| header.contains('|') && header.contains("JobID"))
 }
 
 pub fn names_trace(file: &str) -> bool {

@@ -5,7 +5,8 @@
 //! | --- | --- |
 //! | [`table`], [`columns`] | any CSV file as spreadsheets save it, and the meaning of its header |
 //! | [`cells`], [`values`] | numbers, amounts, times and dates |
-//! | [`pods`], [`nodes`], [`swf`] | the rows of a trace |
+//! | `formats`, `layout`, `slurm` | the known formats of jobs, and the cells of one row |
+//! | [`pods`], [`nodes`], [`swf`], [`gangs`] | the rows of a trace, and the pods of a large job |
 //! | [`names`], [`arrivals`] | valid names, and the pods that arrive during a run |
 //!
 //! An error names the file, line and column. All wrong cells are reported together.
@@ -13,9 +14,13 @@
 pub mod arrivals;
 pub mod cells;
 pub mod columns;
+mod formats;
+pub mod gangs;
+mod layout;
 pub mod names;
 pub mod nodes;
 pub mod pods;
+mod slurm;
 pub mod swf;
 pub mod table;
 pub mod values;

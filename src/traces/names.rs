@@ -53,8 +53,20 @@ pub fn mend(names: Vec<&mut Name>, is_valid: fn(&str) -> bool, noun: &str) -> Op
 }
 
 impl PodRows {
-    /// Mends the names of the pods and of their queues.
+    /// Tells apart the gangs of rows with equal names. Until now, their `size` is their line.
+    fn mend_gangs(&mut self) {
+        let mut lines: Map<Name, u32> = Map::default();
+        for gang in self.rows.iter_mut().filter_map(|row| row.hints.as_mut()?.gang.as_mut()) {
+            let line = std::mem::take(&mut gang.size);
+            if *lines.entry(gang.name.clone()).or_insert(line) != line {
+                gang.name = format!("{}-line-{line}", gang.name).into();
+            }
+        }
+    }
+
+    /// Mends the names of the pods, of their gangs and of their queues.
     pub fn mend_names(&mut self, text: &Text, findings: &mut Findings) {
+        self.mend_gangs();
         let of_pods = mend(self.rows.iter_mut().map(|row| &mut row.name).collect(), is_label, "pod");
         let mut queues = SortedMap::from_iter(self.shapes.iter().map(|it| (it.queue.clone(), it.queue.clone())));
         let of_queues = mend(queues.values_mut().collect(), |name| label_value(name).is_none(), "queue");

@@ -5,7 +5,7 @@ use clustersim_manifest::InputError;
 use clustersim_scheduler::policies::MOST_GPUS;
 
 use crate::columns::Wanted;
-use crate::pods::{CPU, GPUS, MEMORY, in_units_of_openb};
+use crate::layout::{CPU, GPUS, MEMORY, in_units_of_openb};
 use crate::table::CsvTable;
 use crate::values::Dimension;
 use crate::{Findings, Text, names};

@@ -1,32 +1,24 @@
 //! The pods of a CSV file.
 
 use clustersim_base::words::count;
-use clustersim_base::{Duration, Map, Name, Order};
+use clustersim_base::{Duration, Map, Name, Order, SortedSet};
 use clustersim_manifest::InputError;
-use clustersim_scheduler::policies::{Demand, MOST_GPUS, Models, WHOLE_GPU};
-use clustersim_scheduler::trace::{Gang, Hints};
+use clustersim_objects::gang::Gang;
+use clustersim_scheduler::policies::{Demand, Models};
+use clustersim_scheduler::trace::Hints;
 
 use crate::cells::Cells;
-use crate::columns::{Column, Wanted};
+use crate::columns::Column;
+use crate::gangs::Divisible;
+use crate::layout::{Layout, NoJob, OddTimes, Size};
 use crate::table::CsvTable;
-use crate::values::{self, Dimension};
+use crate::values;
 use crate::{Findings, Text, line_start};
 
-pub(crate) const CPU: &str = "cpu cpus cores ncpus numcpu numcpus cpunum cpucount vcpu vcpus alloccpus reqcpus cpurequest \
-                              cpurequests cpurequested requestedcpu requestedcpus procs processors";
-pub(crate) const MEMORY: &str =
-    "memory mem ram reqmem memoryrequest memoryrequests memoryrequested requestedmemory memrequest";
-pub(crate) const GPUS: &str = "gpu numgpu numgpus ngpus gpunum gpucount gpurequest gpusrequested";
-const NAME: &str = "pod podname podid taskid jobid id job task jobname taskname";
-const ARRIVAL: &str = "arrival arrivaltime submit submittime submitted submittedat submittedtime submission submissiontime \
-                       creationtime createtime created createdat queuedat timestamp";
-const DURATION: &str = "duration runtime elapsed elapsedraw elapsedtime executiontime exectime";
-const START: &str = "start starttime started startedat scheduledtime";
-const END: &str = "end endtime ended endedat finish finishtime finished finishedat completedat deletiontime";
-const ESTIMATE: &str =
-    "estimate estimatedduration estimatedruntime estduration estruntime timelimit walltime requestedtime";
-const QUEUE: &str = "queuename partition team tenant account project";
-
+/// A file may stand for this many pods, which is more than any run has.
+const MOST_PODS: usize = 5_000_001;
+/// More queues than this, all with numbers as names, are probably waits.
+const MANY_QUEUES: usize = 50;
 /// The highest value of a user's PriorityClass.
 const MOST_PRIORITY: i64 = 1_000_000_000;
 
@@ -72,191 +64,85 @@ pub struct PodRows {
     numbers: Map<Shape, u32>,
     /// The processors of the whole machine, if the file states them.
     pub processors: Option<i64>,
+    pub divisible: Divisible,
+}
+
+/// What a column may hold.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Field {
+    Name,
+    Cpu,
+    Memory,
+    /// The memory of one pod, although the other requests are those of all.
+    MemoryOfPod,
+    Gpus,
+    GpuMilli,
+    GpuModels,
+    /// Slurm's list of resources.
+    Tres,
+    /// The number of pods among which the requests are divided.
+    Nodes,
+    /// The number of pods of which each has the requests.
+    Workers,
+    Arrival,
+    Duration,
+    Start,
+    End,
+    Wait,
+    Priority,
+    Queue,
+    Gang,
+    Estimate,
+}
+
+impl Field {
+    pub const COUNT: usize = Field::Estimate as usize + 1;
+
+    /// The usual name of its column.
+    pub fn name(self) -> &'static str {
+        match self {
+            Field::Name => "name",
+            Field::Cpu => "cpu",
+            Field::Memory => "memory",
+            Field::MemoryOfPod => "the memory of each pod",
+            Field::Gpus => "gpus",
+            Field::GpuMilli => "gpu_milli",
+            Field::GpuModels => "gpu_models",
+            Field::Tres => "AllocTRES",
+            Field::Nodes => "nodes",
+            Field::Workers => "workers",
+            Field::Arrival => "arrival",
+            Field::Duration => "duration",
+            Field::Start => "start",
+            Field::End => "end",
+            Field::Wait => "wait",
+            Field::Priority => "priority",
+            Field::Queue => "queue",
+            Field::Gang => "gang",
+            Field::Estimate => "estimate",
+        }
+    }
 }
 
 /// The names that a scenario gives to the columns of a file.
 #[derive(Default)]
-pub struct PodNames<'a> {
-    pub name: Option<&'a str>,
-    pub cpu: Option<&'a str>,
-    pub memory: Option<&'a str>,
-    pub gpus: Option<&'a str>,
-    pub gpu_milli: Option<&'a str>,
-    pub gpu_models: Option<&'a str>,
-    pub arrival: Option<&'a str>,
-    pub duration: Option<&'a str>,
-    pub start: Option<&'a str>,
-    pub end: Option<&'a str>,
-    pub priority: Option<&'a str>,
-    pub queue: Option<&'a str>,
-    pub gang: Option<&'a str>,
-    pub estimate: Option<&'a str>,
+pub struct PodNames<'a>(pub Vec<(Field, &'a str)>);
+
+impl<'a> PodNames<'a> {
+    pub fn get(&self, field: Field) -> Option<&'a str> {
+        self.0.iter().find(|(own, _)| *own == field).map(|(_, name)| *name)
+    }
 }
 
+/// The state while the rows of a file are read.
 #[derive(Default)]
-struct Layout {
-    name: Option<Column>,
-    cpu: Option<Column>,
-    memory: Option<Column>,
-    gpus: Option<Column>,
-    gpu_milli: Option<Column>,
-    models: Option<Column>,
-    arrival: Option<Column>,
-    duration: Option<Column>,
-    start: Option<Column>,
-    end: Option<Column>,
-    priority: Option<Column>,
-    queue: Option<Column>,
-    gang: Option<Column>,
-    estimate: Option<Column>,
-}
-
-impl Layout {
-    fn of_openb(table: &CsvTable, findings: &mut Findings) -> Option<Layout> {
-        let wanted = [
-            Wanted::required("name"),
-            Wanted::required("cpu_milli"),
-            Wanted::required("memory_mib"),
-            Wanted::required("num_gpu"),
-            Wanted::required("gpu_milli"),
-            Wanted::optional("gpu_spec"),
-            Wanted::optional("creation_time"),
-            Wanted::optional("scheduled_time"),
-            Wanted::optional("deletion_time"),
-        ];
-        let [name, cpu, memory, gpus, gpu_milli, models, arrival, start, end] = table.columns(wanted, findings)?;
-        let [cpu, memory] = in_units_of_openb(cpu?, memory?).map(Some);
-        Some(Layout { name, cpu, memory, gpus, gpu_milli, models, arrival, start, end, ..Layout::default() })
-    }
-
-    fn of_csv(table: &CsvTable, names: &PodNames, findings: &mut Findings) -> Option<Layout> {
-        let has = |wanted: Wanted| table.search(&[wanted])[0].is_some();
-        // Earlier versions ignored these columns, so they may hold anything.
-        let if_plausible = |name, dimension, synonyms| match table.find(name) {
-            Some(position) if !table.may_hold(position, dimension) => Wanted::none(),
-            Some(_) | None => Wanted::optional(name).of(dimension).or(synonyms),
-        };
-        let gpus = Wanted::optional("gpus").of(Dimension::Gpus).or(GPUS).unless(names.gpus);
-        let cpu = if has(gpus) { Wanted::optional("cpu") } else { Wanted::required("cpu") };
-        let cpu = cpu.of(Dimension::Cpu).or(CPU).unless(names.cpu);
-        if names.cpu.is_none() && !has(cpu) && !has(gpus) && table.width() > 1 {
-            let expected = "its name in the first line, or another name as in --set trace.podColumns.cpu=NAME";
-            findings.errors.push(table.missing("cpu").expecting(expected));
-            return None;
-        }
-        let mut arrival = Wanted::optional("arrival").of(Dimension::Instant).or(ARRIVAL);
-        if !has(arrival) {
-            arrival = arrival.or(START);
-        }
-        let duration = Wanted::optional("duration").of(Dimension::Span).or(DURATION).unless(names.duration);
-        let limit = |name, synonyms| {
-            if has(duration) { Wanted::none() } else { if_plausible(name, Dimension::Instant, synonyms) }
-        };
-        let wanted = [
-            Wanted::optional("name").or(NAME).unless(names.name),
-            cpu,
-            Wanted::optional("memory").of(Dimension::Memory).or(MEMORY).unless(names.memory),
-            gpus,
-            Wanted::optional("gpu_milli").unless(names.gpu_milli),
-            Wanted::optional("gpu_models").unless(names.gpu_models),
-            arrival.unless(names.arrival),
-            duration,
-            limit("start", START).of(Dimension::Instant).unless(names.start),
-            limit("end", END).of(Dimension::Instant).unless(names.end),
-            if_plausible("priority", Dimension::Integer, "prio").unless(names.priority),
-            Wanted::optional("queue").or(QUEUE).unless(names.queue),
-            Wanted::optional("gang").or("gangid gangname podgroup").unless(names.gang),
-            if_plausible("estimate", Dimension::Span, ESTIMATE).of(Dimension::Span).unless(names.estimate),
-        ];
-        let [
-            name,
-            cpu,
-            memory,
-            gpus,
-            gpu_milli,
-            models,
-            arrival,
-            duration,
-            start,
-            end,
-            priority,
-            queue,
-            gang,
-            estimate,
-        ] = table.columns(wanted, findings)?;
-        for (resource, column) in [("CPU", cpu), ("memory", memory)] {
-            if column.is_none() {
-                table.warn(findings, 0, format!("no column has the {resource}, so the pods request none"));
-            }
-        }
-        let arrival = arrival.or(start);
-        Some(Layout {
-            name,
-            cpu,
-            memory,
-            gpus,
-            gpu_milli,
-            models,
-            arrival,
-            duration,
-            start,
-            end,
-            priority,
-            queue,
-            gang,
-            estimate,
-        })
-    }
-
-    fn shape(&self, cells: &mut Cells) -> Shape {
-        let (gpus, gpu_milli) = self.gpus(cells);
-        Shape {
-            cpu: self.cpu.map_or(0, |column| cells.amount(column, Dimension::Cpu)),
-            memory: self.memory.map_or(0, |column| cells.amount(column, Dimension::Memory)),
-            gpus,
-            gpu_milli,
-            models: cells.text(self.models).into(),
-            priority: self.priority.map(|column| priority(cells, column)),
-            queue: cells.text(self.queue).into(),
-        }
-    }
-
-    /// The number of GPUs, and the thousandths of each. As in the study of openb, more than a whole
-    /// GPU counts as one.
-    fn gpus(&self, cells: &mut Cells) -> (usize, i64) {
-        let Some(column) = self.gpus.filter(|column| !cells.text(*column).is_empty()) else { return (0, 0) };
-        let (count, milli) = match (self.gpu_milli, values::decimal(cells.text(column))) {
-            (None, Some(share @ ..1.0)) => (1, (share * WHOLE_GPU as f64).round() as i64),
-            (None, _) => (cells.whole(column, MOST_GPUS as i64), WHOLE_GPU),
-            (Some(milli), _) => (cells.whole(column, MOST_GPUS as i64), cells.whole(milli, i64::MAX).min(WHOLE_GPU)),
-        };
-        if count == 0 || milli == 0 { (0, 0) } else { (count as usize, milli) }
-    }
-
-    fn row(&self, cells: &mut Cells, shape: u32, has_dates: &mut Option<bool>, odd: &mut OddTimes) -> PodRow {
-        let line = cells.row.line;
-        let [arrival, start, end] = [self.arrival, self.start, self.end].map(|column| cells.instant(column, has_dates));
-        // A pod that was never scheduled is assumed to run from its creation.
-        let until_end = end.map(|end| end.saturating_sub(start.or(arrival).unwrap_or_default()));
-        let name = match cells.text(self.name) {
-            "" => format!("line-{line}").into(),
-            name => Name::new(name),
-        };
-        let hints = hints(cells.text(self.gang), cells.span(self.estimate));
-        let duration = cells.span(self.duration);
-        if duration.is_none() && end.is_some() {
-            odd.without_start += usize::from(self.start.is_some() && start.is_none());
-            odd.ending_first += usize::from(end < start.or(arrival));
-        }
-        PodRow { line, name, shape, arrival, duration: duration.or(until_end), hints }
-    }
-}
-
-/// The numbers of rows whose times give no true duration.
-#[derive(Default)]
-struct OddTimes {
-    without_start: usize,
-    ending_first: usize,
+struct Reading {
+    has_dates: Option<bool>,
+    odd: OddTimes,
+    steps: usize,
+    never_started: usize,
+    /// Whether a row gives its recorded wait. The study of openb has none.
+    keeps_waits: bool,
 }
 
 impl OddTimes {
@@ -272,21 +158,9 @@ impl OddTimes {
     }
 }
 
-pub(crate) fn in_units_of_openb(cpu: Column, memory: Column) -> [Column; 2] {
-    [Column { unit: Some(1), ..cpu }, Column { unit: Some(1 << 20), ..memory }]
-}
-
-fn priority(cells: &mut Cells, column: Column) -> i64 {
-    let priority = values::whole_number(cells.text(column));
-    if priority.is_none() && !values::is_missing(cells.text(column)) {
-        cells.is_not(column, "a priority", "a whole number");
-    }
-    priority.unwrap_or(0)
-}
-
-pub(crate) fn hints(gang: &str, estimate: Option<Duration>) -> Option<Box<Hints>> {
+pub(crate) fn hints(gang: &str, estimate: Option<Duration>, wait: Option<Duration>) -> Option<Box<Hints>> {
     let gang = if values::is_missing(gang) { None } else { Some(Gang { name: gang.into(), size: 0 }) };
-    (gang.is_some() || estimate.is_some()).then(|| Box::new(Hints { gang, estimate }))
+    Some(Hints { gang, estimate, wait }).filter(|hints| *hints != Hints::default()).map(Box::new)
 }
 
 impl PodRows {
@@ -298,17 +172,21 @@ impl PodRows {
             None => Layout::of_openb(&table, findings)?,
         };
         let mut pods = PodRows { rows: Vec::with_capacity(text.line_count()), ..PodRows::default() };
-        let mut has_dates = None;
-        let mut odd = OddTimes::default();
-        table.for_each_row(findings, &mut |cells| {
-            let shape = pods.number_of(layout.shape(cells));
-            pods.rows.push(layout.row(cells, shape, &mut has_dates, &mut odd));
-        });
+        let mut reading = Reading { keeps_waits: names.is_some(), ..Reading::default() };
+        table.for_each_row(findings, &mut |cells| pods.read_row(&layout, cells, &mut reading));
         // The study of openb has these rules for its own trace.
         if names.is_some() {
-            odd.warn(text, findings);
+            reading.odd.warn(text, findings);
+            pods.divisible = divisible(&layout);
         }
-        if has_dates == Some(true) {
+        for (rows, noun, why) in
+            [(reading.steps, "step", "of jobs"), (reading.never_started, "job", "that never started")]
+        {
+            if rows > 0 {
+                findings.warn(text, None, format!("left out: {} {why}", count(rows, noun)));
+            }
+        }
+        if reading.has_dates == Some(true) {
             let first = pods.first_arrival();
             for arrival in pods.rows.iter_mut().filter_map(|row| row.arrival.as_mut()) {
                 *arrival = arrival.saturating_sub(first);
@@ -317,6 +195,27 @@ impl PodRows {
         pods.warn_of_mistakes(&table, &layout, findings);
         pods.limit_priorities(text, findings);
         pods.unless_empty(text, findings)
+    }
+
+    fn read_row(&mut self, layout: &Layout, cells: &mut Cells, reading: &mut Reading) {
+        match layout.no_job(cells) {
+            Some(NoJob::Step) => return reading.steps += 1,
+            Some(NoJob::NeverStarted) => return reading.never_started += 1,
+            None => {}
+        }
+        let Size { shape, pods, is_of_one } = layout.size(cells);
+        let times = layout.times(cells, &mut reading.has_dates, &mut reading.odd);
+        let estimate = cells.span(layout.get(Field::Estimate));
+        let hints = hints(cells.text(layout.get(Field::Gang)), estimate, times.wait.filter(|_| reading.keeps_waits));
+        let name = layout.name(cells);
+        let row =
+            PodRow { line: cells.row.line, name, shape: 0, arrival: times.arrival, duration: times.duration, hints };
+        if pods == 1 {
+            let shape = self.number_of(shape);
+            self.rows.push(PodRow { shape, ..row });
+        } else if self.rows.len() < MOST_PODS {
+            self.push_job(row, &shape, pods, is_of_one);
+        }
     }
 
     pub(crate) fn unless_empty(self, text: &Text, findings: &mut Findings) -> Option<PodRows> {
@@ -339,9 +238,10 @@ impl PodRows {
 
     /// The shapes of the pods that have an arrival time, or all if none has one.
     pub fn arriving_shapes(&self) -> Vec<&Shape> {
-        let mut arrives = vec![self.rows.iter().all(|row| row.arrival.is_none()); self.shapes.len()];
+        let has_times = self.rows.iter().any(|row| row.arrival.is_some());
+        let mut arrives = vec![false; self.shapes.len()];
         for row in &self.rows {
-            arrives[row.shape as usize] |= row.arrival.is_some();
+            arrives[row.shape as usize] |= row.arrival.is_some() || !has_times;
         }
         self.shapes.iter().zip(arrives).filter(|(_, arrives)| *arrives).map(|(shape, _)| shape).collect()
     }
@@ -352,7 +252,7 @@ impl PodRows {
 
     fn warn_of_mistakes(&self, table: &CsvTable, layout: &Layout, findings: &mut Findings) {
         let most_memory = self.shapes.iter().map(|shape| shape.memory).max().unwrap_or(0);
-        if let Some(Column { position, unit: None }) = layout.memory
+        if let Some(Column { position, unit: None }) = layout.get(Field::Memory)
             && (1..4 << 20).contains(&most_memory)
         {
             let setting = format!("trace.podColumns.memory={} (MiB)", table.name(position));
@@ -362,13 +262,25 @@ impl PodRows {
         }
         let days_of_this_era = 36_526..55_000;
         let mut arrivals = self.rows.iter().filter_map(|row| row.arrival).peekable();
-        if let Some(Column { position, unit: None }) = layout.arrival
+        if let Some(Column { position, unit: None }) = layout.get(Field::Arrival)
             && arrivals.peek().is_some()
             && arrivals.all(|arrival| days_of_this_era.contains(&arrival.as_secs()))
         {
             let setting = format!("trace.podColumns.arrival={} (days)", table.name(position));
             let message =
                 format!("these times are read as seconds; for the dates of a spreadsheet, add --set '{setting}'");
+            table.warn(findings, position, message);
+        }
+        let queues = SortedSet::from_iter(self.shapes.iter().map(|shape| &shape.queue));
+        if let Some(Column { position, .. }) = layout.get(Field::Queue).filter(|_| layout.format.is_none())
+            && queues.len() > MANY_QUEUES.min(self.rows.len() / 2).max(2)
+            && queues.iter().all(|name| values::decimal(name).is_some())
+        {
+            let setting = format!("trace.podColumns={{\"queue\": \"\", \"wait\": \"{}\"}}", table.name(position));
+            let message = format!(
+                "these {} numbers are read as names of queues; if they are waits, add --set '{setting}'",
+                queues.len()
+            );
             table.warn(findings, position, message);
         }
         if let Some(step) = self.rows.iter().find(|row| row.name.ends_with(".batch")) {
@@ -393,6 +305,16 @@ impl PodRows {
     }
 }
 
+fn divisible(layout: &Layout) -> Divisible {
+    if layout.get(Field::Workers).is_some() {
+        Divisible::No
+    } else if layout.is_slurm() || layout.get(Field::Nodes).is_some() {
+        Divisible::ByGpusOrCpu
+    } else {
+        Divisible::ByGpus
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use clustersim_manifest::Errors;
@@ -413,7 +335,7 @@ mod tests {
     fn the_same_pod_is_read_from_many_layouts() {
         for text in [
             "name,cpu,memory,arrival,duration\na,1,1,0,1\nb,2,4Gi,90,600",
-            "JobID|NCPUS|ReqMem|Submit|Start|Elapsed\n1|1|1|2026-03-01T23:59:00|None|1\n2|2|4Gi|2026-03-02T00:00:30|None|00:10:00",
+            "JobID|NCPUS|ReqMem|Submit|Start|Elapsed\n1|1|1|2026-03-01T23:59:00|2026-03-02|1\n2|2|4G|2026-03-02T00:00:30|2026-03-03|00:10:00",
             "cpu_milli;Mem (GiB);submit_ms;runtimeMinutes\r\n1;1;0;1\r\n2000;4;90000;10\r\n",
             "cores,ram,runtime,created,started,finished\n1,1,runc,0,0,1\n2,4 GiB,runc,90,100,700",
             "cpus\tmem_mib\tstart\tend\n1\t1\t0\t1\n2\t4096\t90\t690",
@@ -426,6 +348,33 @@ mod tests {
                 (2000, 4 << 30, [Some(90), Some(600)]),
                 "{text}"
             );
+        }
+    }
+
+    #[test]
+    fn each_known_format_gives_the_same_job_of_two_nodes() {
+        let helios = "job_id,vc,gpu_num,cpu_num,node_num,submit_time,duration,queue\n7,a,16,24,2,0,600,30";
+        let acme =
+            "job_id,node_num,gpu_num,cpu_num,mem_per_pod_GB,type,submit_time,duration,queue\n7,2,16,24,4,x,0,600,30";
+        let slurm = "JobID|Partition|Submit|Start|End|AllocTRES\n7|a|0|30|630|cpu=24,gres/gpu=16,mem=8G,node=2\n\
+                     7.batch||0|30|630|cpu=12,node=1\n8|a|0|None|99|";
+        let of_2026 = "job_name,organization,cpu_request,gpu_request,worker_num,submit_time,duration\n7,a,12,8,2,0,600";
+        let of_2020 = "job_name,inst_num,start_time,end_time,plan_cpu,plan_mem,plan_gpu\n7,2.0,0,600,1200.0,4,800.0";
+        for (text, queue, memory, wait) in [
+            (helios, "a", 0, Some(30)),
+            (acme, "", 4_000_000_000, Some(30)),
+            (slurm, "a", 4 << 30, Some(30)),
+            (of_2026, "a", 0, None),
+            (of_2020, "", 4 << 30, None),
+        ] {
+            let (pods, messages) = read(text, &PodNames::default());
+            let shape =
+                Shape { cpu: 12_000, memory, gpus: 8, gpu_milli: 1000, queue: queue.into(), ..Shape::default() };
+            assert_eq!((&pods.shapes[..], pods.rows.len()), (&[shape][..], 2), "{messages}");
+            let (row, hints) = (&pods.rows[1], pods.rows[1].hints.as_ref().unwrap());
+            assert_eq!((&*row.name, &*hints.gang.as_ref().unwrap().name), ("7-1", "7"));
+            assert_eq!([row.duration, hints.wait].map(|time| time.map(Duration::as_secs)), [Some(600), wait], "{text}");
+            assert!(messages.contains("read as "), "{messages}");
         }
     }
 
@@ -447,6 +396,8 @@ mod tests {
             ("cpu,runtime\n1,about 5\n1,7", "\"about 5\" is not a time"),
             ("cpu,priority\n1,4294901759", "ranks"),
             ("name,plan_cpu\na,1", "trace.podColumns.cpu=NAME"),
+            ("cpu,queue\n1,0\n1,17\n1,2580", "if they are waits"),
+            ("JobID|AllocTRES\n1|cpu=x", "is no list of resources"),
             ("name,memory\na,1Gi", "no column \"cpu\""),
         ] {
             let (_, messages) = read(text, &PodNames::default());
@@ -456,7 +407,7 @@ mod tests {
 
     #[test]
     fn a_scenario_names_columns_and_their_units() {
-        let names = PodNames { memory: Some("size (MiB)"), queue: Some(""), ..PodNames::default() };
+        let names = PodNames(vec![(Field::Memory, "size (MiB)"), (Field::Queue, "")]);
         let (pods, _) = read("gpu,size,memory,team\n0.25,3,1,a", &names);
         assert_eq!(pods.shapes, [Shape { memory: 3 << 20, gpus: 1, gpu_milli: 250, ..Shape::default() }]);
     }

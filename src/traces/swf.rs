@@ -5,6 +5,7 @@ use clustersim_base::words::count;
 use clustersim_base::{Duration, Name};
 use clustersim_manifest::{InputError, Place, short};
 
+use crate::gangs::Divisible;
 use crate::pods::{PodRow, PodRows, Shape, hints};
 use crate::values::MOST_AMOUNT;
 use crate::{Findings, Text, line_start};
@@ -13,6 +14,7 @@ const FIELDS: usize = 18;
 // The positions of the fields that are read.
 const JOB: usize = 0;
 const SUBMIT_TIME: usize = 1;
+const WAIT_TIME: usize = 2;
 const RUN_TIME: usize = 3;
 const ALLOCATED_PROCESSORS: usize = 4;
 const REQUESTED_PROCESSORS: usize = 7;
@@ -27,12 +29,15 @@ const MOST: f64 = 1e10;
 
 pub fn read(text: &Text, findings: &mut Findings) -> Option<PodRows> {
     let mut pods = PodRows::default();
+    pods.divisible = Divisible::ByGpusOrCpu;
     let mut skipped = Vec::new();
     for (line, words) in (1..).zip(text.text.lines()).filter(|(_, words)| !words.trim().is_empty()) {
         if let Some(comment) = words.trim_start().strip_prefix(';') {
             // The logs of models state only their nodes, which have one processor each.
             let stated = ["MaxProcs:", "MaxNodes:"].into_iter().find_map(|name| comment.trim().strip_prefix(name));
-            let stated = stated.and_then(|number| number.trim().parse::<u32>().ok()).filter(|number| *number > 0);
+            // The sizes of partitions may follow in brackets.
+            let stated = stated.and_then(|numbers| numbers.split('(').next()?.trim().parse::<u32>().ok());
+            let stated = stated.filter(|number| *number > 0);
             pods.processors = pods.processors.max(stated.map(i64::from));
             continue;
         }
@@ -47,7 +52,7 @@ pub fn read(text: &Text, findings: &mut Findings) -> Option<PodRows> {
         let message = format!("left out: {lines} without a run time or processors, or with only a part of a job");
         findings.warn(text, Some(line_start(*first)), message);
     }
-    let unused = "waits, used CPU time and memory, users, groups, executables, partitions, and preceding jobs";
+    let unused = "used CPU time and memory, users, groups, executables, partitions, and preceding jobs";
     findings.warn(text, None, format!("these fields are not read: {unused}"));
     pods.unless_empty(text, findings)
 }
@@ -98,39 +103,12 @@ fn job(pods: &mut PodRows, line: u32, fields: &[Option<f64>; FIELDS]) -> Option<
         shape: pods.number_of(shape),
         arrival: fields[SUBMIT_TIME].map(Duration::from_secs_f64),
         duration: Some(duration),
-        hints: hints("", positive(REQUESTED_TIME).map(Duration::from_secs_f64)),
+        hints: hints(
+            "",
+            positive(REQUESTED_TIME).map(Duration::from_secs_f64),
+            fields[WAIT_TIME].map(Duration::from_secs_f64),
+        ),
     })
-}
-
-impl PodRows {
-    /// The number of pods after [`PodRows::split_jobs`].
-    pub fn count_after_split(&self, node_cpu: i64) -> u64 {
-        self.rows.iter().map(|row| (self.shape(row).cpu as u64).div_ceil(node_cpu as u64)).sum()
-    }
-
-    /// Makes a gang of each job that needs more than a node: pods that fill one, and one for the
-    /// rest.
-    pub fn split_jobs(&mut self, node_cpu: i64) {
-        for row in std::mem::take(&mut self.rows) {
-            let whole = self.shape(&row).clone();
-            if whole.cpu <= node_cpu {
-                self.rows.push(row);
-                continue;
-            }
-            let hints = hints(&row.name, row.hints.as_ref().and_then(|hints| hints.estimate));
-            for (number, done) in (0..whole.cpu).step_by(node_cpu as usize).enumerate() {
-                let cpu = node_cpu.min(whole.cpu - done);
-                let memory = (i128::from(whole.memory) * i128::from(cpu) / i128::from(whole.cpu)) as i64;
-                let shape = self.number_of(Shape { cpu, memory, ..whole.clone() });
-                self.rows.push(PodRow {
-                    name: format!("{}-{number}", row.name).into(),
-                    shape,
-                    hints: hints.clone(),
-                    ..row
-                });
-            }
-        }
-    }
 }
 
 #[cfg(test)]
@@ -140,7 +118,7 @@ mod tests {
     #[test]
     fn a_wide_job_becomes_a_gang_and_incomplete_lines_are_named() {
         let lines = [
-            "; MaxProcs: 64",
+            "; MaxProcs: 64 (48 16)",
             "  7  30 5 600 10 -1 -1 8 900 1024 1 3 1 -1 2 -1 -1 -1",
             "8 40 -1 -1 -1 -1 -1 8 900 -1 5 3 1 -1 2 -1 -1 -1",
             "9 x",
@@ -150,11 +128,13 @@ mod tests {
         let mut pods = read(&text, &mut findings).unwrap();
         assert!(findings.errors.found()[0].to_string().starts_with("f:4:3: field 2:"));
         assert!(findings.warnings[0].to_string().starts_with("f:3:1: left out: 1 line"));
-        assert_eq!((pods.processors, pods.count_after_split(4000)), (Some(64), 3));
-        pods.split_jobs(4000);
+        let node = crate::gangs::NodeSize { cpu: 4000, gpus: 0 };
+        assert_eq!((pods.processors, pods.count_after_split(node)), (Some(64), 3));
+        pods.split_jobs(node);
         let parts =
             Vec::from_iter(pods.rows.iter().map(|it| (&*it.name, pods.shape(it).cpu, pods.shape(it).memory >> 20)));
         assert_eq!(parts, [("job-7-0", 4000, 4), ("job-7-1", 4000, 4), ("job-7-2", 2000, 2)]);
-        assert_eq!(pods.rows[2].hints, hints("job-7", Some(Duration::from_secs(900))));
+        pods.mend_names(&text, &mut findings);
+        assert_eq!(pods.rows[2].hints, hints("job-7", Some(Duration::from_secs(900)), Some(Duration::from_secs(5))));
     }
 }

@@ -23,16 +23,18 @@ pub enum Dimension {
     Instant,
 }
 
-/// The size of a unit: in thousandths of a core, bytes or nanoseconds.
+/// The size of a unit: in thousandths of a core or a GPU, bytes or nanoseconds.
 pub type Unit = u64;
 
 impl Dimension {
     pub fn unit(self, word: &str) -> Option<Unit> {
         let word = word.to_ascii_lowercase();
         match self {
-            Dimension::Text | Dimension::Integer | Dimension::Gpus => None,
+            Dimension::Text | Dimension::Integer => None,
+            Dimension::Gpus => (word == "percent").then_some(10),
             Dimension::Cpu => match word.as_str() {
                 "m" | "milli" | "millis" | "millicores" => Some(1),
+                "percent" => Some(10),
                 "core" | "cores" | "cpu" | "cpus" | "vcpu" | "vcpus" => Some(1000),
                 _ => None,
             },

@@ -94,6 +94,7 @@ impl Measures {
         self.requests(model, &facts, base);
         self.operations(analysis);
         self.bare_pods(&facts);
+        self.queued(model);
         self.floors(&facts);
         self.denied_calls(model);
         self.containers(model, &facts);

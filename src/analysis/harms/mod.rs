@@ -200,6 +200,11 @@ fn doubts(analysis: &Analysis, starting: Option<Key>) -> Vec<Doubt> {
     let record = model.record;
     let mut doubts = Vec::from_iter(record.violations.first().cloned().map(Doubt::BrokenInvariant));
     doubts.extend(record.inventory.unsimulated.first().cloned().map(Doubt::NotSimulated));
+    if let Some(job) = model.queued_jobs().iter().find(|job| job.is_in_loop) {
+        let name = job.key.name();
+        let sentence = format!("Kueue preempts {name} again and again, and the run has stopped following that loop");
+        doubts.push(Doubt::NotSimulated(sentence.into()));
+    }
     let symptoms = crate::symptoms::beyond_the_run(model, &record.inventory.symptoms);
     doubts.extend(symptoms.into_iter().map(|symptom| Doubt::InDump(Box::new(symptom.clone()))));
     let unchecked = record.expectations.iter().filter(|verdict| !verdict.reached).count();

@@ -1,6 +1,6 @@
 //! Measures the harm to Jobs, and to pods that no controller creates again.
 
-use clustersim_base::{Set, SortedMap, Time};
+use clustersim_base::{Name, Set, SortedMap, Time};
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::reasons::StepRole;
 
@@ -14,10 +14,38 @@ use crate::kills::GraceKill;
 use crate::metrics::HarmKind::*;
 use crate::model::{Model, Pod, PodState};
 use crate::origin::Origin;
+use crate::queued::QueuedJob;
+
+/// Whether the wait in a queue is that of one of these Jobs, or of their JobSet.
+fn waits_for(queued: &QueuedJob, jobs: &[&Job], gang: Option<&Name>) -> bool {
+    let name = queued.key.name();
+    let is_above = |job: &&Job| match gang {
+        Some(gang) => *gang == name,
+        None => job.key.name().strip_prefix(name).is_some_and(|rest| rest.starts_with('-')),
+    };
+    jobs.iter().any(|job| *job.key == queued.key) || (queued.key.kind().is_job_set() && jobs.iter().any(is_above))
+}
 
 impl Measures {
     pub(super) fn jobs(&mut self, model: &Model, workload: usize, jobs: &[&Job], facts: &PodFacts) {
         let key = model.workloads[workload].key;
+        let is_of_gang = model.pods_of(workload).any(|pod| pod.gang().is_some());
+        // A JobSet begins again with new Jobs of the same names.
+        let (replaced, jobs) = jobs.split_at(if is_of_gang { jobs.len().saturating_sub(1) } else { 0 });
+        if let Some(last_loss) =
+            model.pods_of(workload).filter_map(|pod| pod.deleted).last().filter(|_| !replaced.is_empty())
+        {
+            let restarts = self.count_of(Restarts, key, replaced.len() as f64).shown_by(model, Some(last_loss.fact));
+            restarts.cases.extend(replaced.iter().filter_map(|job| Some((job.end?.at, key.clone()))));
+        }
+        let gang = model.pods_of(workload).find_map(|pod| pod.gang());
+        let queued = model.queued_jobs().iter().filter(|it| it.key.namespace() == key.namespace());
+        let queued = Vec::from_iter(queued.filter(|it| waits_for(it, jobs, gang)));
+        // The wait is the harm of a job that is still in its queue.
+        if queued.len() == jobs.len() && queued.iter().all(|it| it.waits_since.is_some()) && !queued.is_empty() {
+            return;
+        }
+        let in_queue: f64 = queued.iter().map(|it| it.wait.as_secs_f64()).sum();
         let completed = |job: &Job| job.end.filter(|end| end.result == JobResult::Complete).map(|end| end.at);
         let took: f64 =
             jobs.iter().map(|job| completed(job).unwrap_or(model.end).since(job.created).as_secs_f64()).sum();
@@ -32,7 +60,7 @@ impl Measures {
         let first_end = pods.iter().map(|pod| ended(pod)).min();
         let at_once = pods.iter().filter(|pod| Some(pod.created) <= first_end).count().max(1);
         let work = longest.as_secs_f64() * pods.len().div_ceil(at_once) as f64;
-        let is_late = took > 1.5 * work && took - work > SLOW.as_secs_f64() * jobs.len() as f64;
+        let is_late = took - in_queue > 1.5 * work && took - in_queue - work > SLOW.as_secs_f64() * jobs.len() as f64;
 
         let has_failed = |job: &&&Job| completed(job).is_none() && (job.end.is_some() || job.exit_code.is_some());
         let failed = jobs.iter().filter(has_failed).count();
@@ -48,7 +76,8 @@ impl Measures {
         let last_loss = last_loss.max(stop.map(|stop| stop.from));
         // The punctual runs of a CronJob must not make up for a stuck one.
         let usual = longest.as_secs_f64().max(work / jobs.len().max(1) as f64);
-        let is_overdue = |job: &Job| model.end.since(job.created).as_secs_f64() > 1.5 * usual + SLOW.as_secs_f64();
+        let is_overdue =
+            |job: &Job| model.end.since(job.created).as_secs_f64() - in_queue > 1.5 * usual + SLOW.as_secs_f64();
         let is_unfinished =
             |job: &&&Job| has_failed(job) || ((is_late || is_stranded || is_overdue(job)) && completed(job).is_none());
         let open_since = if is_stranded { last_loss } else { None };
@@ -72,6 +101,19 @@ impl Measures {
         let missed = model.record.ending.missed_runs.iter().find(|it| it.cron_job == *key).map_or(0, |it| it.runs);
         self.count_of(MissedRuns, key, missed.saturating_sub(late as u64) as f64);
         self.count_of(LateRuns, key, late as f64);
+    }
+
+    /// A wait in a queue is what the queue is for. It is harm if the run ends before it does.
+    pub(super) fn queued(&mut self, model: &Model) {
+        if BatchPods::is_only_trace(model) {
+            return;
+        }
+        for job in model.queued_jobs() {
+            let lasts = job.waits_since.is_some_and(|since| job.is_stuck || model.end.since(since) > SLOW);
+            let measure = self.count_of(QueuedSeconds, &job.key, job.wait.as_secs_f64()).shown_by(model, job.reason);
+            measure.is_harm = lasts;
+            measure.lasts = lasts;
+        }
     }
 
     pub(super) fn bare_pods(&mut self, facts: &PodFacts) {

@@ -234,6 +234,7 @@ impl<'a, 'r> Search<'a, 'r> {
                 let verdict = verdicts.find(|it| *it.description == *harm.subject && !it.seen.is_empty())?;
                 Some(Means::Reported(verdict.seen.clone()))
             }
+            QueuedSeconds => Some(Means::Reported(entry?.fact.what.queueing()?.to_string().into())),
             MissingPodSeconds | SecondsWithoutPods | StalledSeconds | UnfinishedRollout | UnfinishedJobs
             | JobSeconds | WaitingPodSeconds | LostPods | Restarts | Evictions | Preemptions => {
                 of_pods(model, harm, entry)

@@ -115,6 +115,7 @@ fn victims(kind: HarmKind, run: &Analysis) -> Vec<String> {
         | Nodes | Dollars | StepSeconds | SlowApiSeconds | ApiServerKills => {
             vec![String::new()]
         }
+        QueuedSeconds => model.queued_jobs().iter().map(|job| path_name(&job.key)).collect(),
         MissingPodSeconds | UnfinishedJobs | JobSeconds | MissedRuns | LateRuns | UnfinishedRollout
         | StalledSeconds | DeletedPods | NeedlessPods | BelowStrategySeconds | WantedPods | UnfinishedRemovals => {
             workloads(run)

@@ -60,6 +60,11 @@ pub fn lost_work(run: &Analysis, all: &mut Values) {
     }
 }
 
+pub fn goodput(run: &Analysis, all: &mut Values) {
+    let goodput = BatchPods::of(&run.model).filter(|_| run.has_trace()).and_then(BatchPods::goodput);
+    all.extend(goodput.map(|share| (None, Some((share * ALWAYS as f64).round() as Millionths))));
+}
+
 /// A server that a fault has ended counts for the availability instead, so that it is no loss to
 /// have more of them.
 fn has_lost_work(model: &Model, pod: &Pod) -> bool {

@@ -186,7 +186,7 @@ pub fn decimals_for(amount: Millionths) -> usize {
 
 impl Metric {
     /// The metrics that the baselines of the versions up to 0.6.0 lack.
-    pub const NEWER: [Metric; 19] = [
+    pub const NEWER: [Metric; 21] = [
         Metric::Availability,
         Metric::Incidents,
         Metric::LongestIncident,
@@ -199,6 +199,8 @@ impl Metric {
         Metric::LostWork,
         Metric::CompletionMean,
         Metric::SlowdownMean,
+        Metric::Goodput,
+        Metric::Harm(HarmKind::QueuedSeconds),
         Metric::RequestedCores,
         Metric::NodeCores,
         Metric::ApiLatency,

@@ -43,7 +43,7 @@ impl Metric {
             Availability | WorkloadAvailability | StuckShare => OutcomeKind::Availability,
             FailedShare | FailedEtcdOperations | DockerFailed => OutcomeKind::FailedRequests,
             WorstMinute | LongestIncident | WorkloadLongestIncident | WriteGap => OutcomeKind::WorstIncident,
-            LostWork => OutcomeKind::LostWork,
+            LostWork | Goodput => OutcomeKind::LostWork,
             LatencyP50 | LatencyP95 | LatencyP99 | EtcdLatency => OutcomeKind::Latency,
             RolloutSeconds | DrainSeconds | ContainersUp | FailedSteps => OutcomeKind::ChangeTime,
             WaitMean | WaitP95 | WaitLongest | Makespan | CompletionMean | SlowdownMean => OutcomeKind::JobTime,
@@ -94,7 +94,7 @@ impl HarmKind {
                 OutcomeKind::Availability
             }
             UnfinishedJobs | MissedRuns => OutcomeKind::LostWork,
-            JobSeconds | LateRuns => OutcomeKind::JobTime,
+            JobSeconds | QueuedSeconds | LateRuns => OutcomeKind::JobTime,
             UnfinishedRemovals => OutcomeKind::ChangeTime,
             MissingPodSeconds
             | SecondsWithoutPods

@@ -125,19 +125,19 @@ table! {
             "99th percentile of the requests that got a response",
             Detail(measured::latency::<99>);
         WaitMean: "wait_mean_seconds", "mean wait", Seconds, Less,
-            "Mean time until a batch pod had a node, or the run ended",
+            "Mean time until a job had its nodes, or the run ended",
             Result(measured::mean_wait);
         WaitP95: "wait_p95_seconds", "p95 wait", Seconds, Less,
-            "95th percentile of the waits of batch pods for a node",
+            "95th percentile of the waits of jobs for their nodes",
             Result(measured::wait::<95>);
         WaitLongest: "wait_max_seconds", "longest wait", Seconds, Less,
-            "Longest wait of a batch pod for a node",
+            "Longest wait of a job for its nodes",
             Detail(measured::wait::<100>);
         QueueWaitMean: "queue_wait_mean_seconds", "mean wait", Seconds, Less,
-            "Mean wait of the pods in one queue of a trace",
+            "Mean wait of the jobs in one queue",
             Result(measured::mean_wait_of_queue);
         QueueWaitP95: "queue_wait_p95_seconds", "p95 wait", Seconds, Less,
-            "95th percentile of the waits in one queue of a trace",
+            "95th percentile of the waits in one queue",
             Detail(measured::wait_of_queue::<95>);
         Makespan: "makespan_seconds", "makespan", Seconds, Less,
             "Time from the first batch pod until the last one had ended",
@@ -206,11 +206,14 @@ table! {
             "Share of a workload's pods that failed, or were killed before they had finished",
             Detail(losses::lost_work);
         CompletionMean: "completion_mean_seconds", "mean completion", Seconds, Less,
-            "Mean time from the arrival of a batch pod until it, or the run, ended",
+            "Mean time from the arrival of a job until it, or the run, ended",
             Detail(measured::mean_completion);
         SlowdownMean: "slowdown_mean", "mean slowdown", Factor, Less,
-            "Mean completion time of a batch pod divided by its running time, which counts as 10 s at least",
+            "Mean completion time of a job divided by its running time, which counts as 10 s at least",
             Detail(measured::mean_slowdown);
+        Goodput: "goodput", "goodput", Share, More,
+            "Share of the GPU time of a trace's jobs, from their first start on, that went into work that they kept",
+            Detail(losses::goodput);
         RequestedCores: "requested_cores", "cost of pods", Cores, Less,
             "Mean resources that the pods of workloads request, without Jobs, if the number of nodes is fixed",
             Detail(prices::requested_cores);
@@ -310,6 +313,9 @@ table! {
         JobSeconds: "job_seconds", "Job", Seconds,
             "Mean time until a Job was complete, or the run ended",
             Harm(Delay, 1.0, 60.0, 5.0, Some(Sign::Job));
+        QueuedSeconds: "queued_seconds", "wait in a queue", Seconds,
+            "Time for which a job waited in a queue of Kueue",
+            Harm(Delay, 1.0, 60.0, 5.0, None);
         MissedRuns: "missed_runs", "missed runs", Count("runs"),
             "Runs of a CronJob that never got a Job",
             Harm(Work, 2.0, 1.0, 1.0, Some(Sign::Cron));

@@ -58,7 +58,8 @@ impl ServedKinds {
     pub fn of<'a>(manifests: impl IntoIterator<Item = &'a Object>) -> ServedKinds {
         ServedKinds::with(manifests.into_iter().flat_map(|object| {
             let uses_claims = object.pod_spec().is_some_and(|spec| spec.uses_claims());
-            [Some(object.kind()), uses_claims.then_some(Kind::PersistentVolumeClaim)].into_iter().flatten()
+            let of_job_set = object.kind().is_job_set().then_some(Kind::Job);
+            [Some(object.kind()), uses_claims.then_some(Kind::PersistentVolumeClaim), of_job_set].into_iter().flatten()
         }))
     }
 

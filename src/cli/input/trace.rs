@@ -1,4 +1,4 @@
-//! The nodes of a trace that is an input by itself.
+//! The nodes and the queues of a trace that is an input by itself.
 
 use clap::Args;
 use clustersim_scenario::InputError;
@@ -16,12 +16,19 @@ pub struct TraceNodes {
     /// enough for the largest pod.
     #[arg(long, value_name = "RESOURCES", value_parser = crate::plain::node_size)]
     pub node_size: Option<Value>,
+    /// A file or a folder with the queues of Kueue, in which the jobs of a trace wait.
+    #[arg(long, value_name = "MANIFESTS")]
+    pub cluster: Option<String>,
 }
 
 impl TraceNodes {
     /// The options as values of `--set` for this input.
     pub fn sets(&self, named: &str) -> Result<Vec<String>, Vec<InputError>> {
-        trace::sets(named, self.nodes, self.node_size.as_ref())
+        let mut sets = trace::sets(named, self.nodes, self.node_size.as_ref())?;
+        if let Some(cluster) = &self.cluster {
+            sets.push(trace::queues(named, cluster)?);
+        }
+        Ok(sets)
     }
 
     /// The options as they can be typed again, each after a blank.
@@ -31,6 +38,9 @@ impl TraceNodes {
             let parts = resources(size).map(|(name, amount)| format!("{name}={}", amount.as_str().unwrap_or_default()));
             words += &format!(" --node-size {}", Vec::from_iter(parts).join(","));
         }
+        words.extend(
+            self.cluster.iter().map(|cluster| format!(" --cluster {}", clustersim_base::text::quoted(cluster))),
+        );
         words
     }
 }

@@ -39,7 +39,8 @@ impl Creator {
     pub fn new(config: Config, now: Time, names: Stream) -> Creator {
         Creator {
             specs: Specs::new(config.release),
-            config,
+            // These objects have passed the webhooks of Kueue already, or never reach them.
+            config: Config { kueue: None, ..config },
             now,
             classes: Map::default(),
             global_default: None,

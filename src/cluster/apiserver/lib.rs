@@ -116,6 +116,8 @@ pub struct Config {
     pub admission: Arc<Premises>,
     /// `None`: requests cost nothing.
     pub capacity: Option<Arc<Capacity>>,
+    /// Set if the cluster has Kueue, whose webhooks change new jobs and pods.
+    pub kueue: Option<Arc<clustersim_kueue::jobs::Installation>>,
     /// A bug, for tests of the checks.
     pub planted: Planted,
 }
@@ -133,6 +135,7 @@ impl Default for Config {
             kinds: ServedKinds::default(),
             admission: Arc::default(),
             capacity: None,
+            kueue: None,
             planted: Planted::default(),
         }
     }

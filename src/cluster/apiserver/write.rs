@@ -72,6 +72,9 @@ pub fn create(
     if !kind.namespaced() {
         meta.namespace = Name::default();
     }
+    if let Some(kueue) = &config.kueue {
+        kueue.mutate(&mut new);
+    }
     new.set_defaults();
     let spec_violations = specs.admit(config, &mut new, priority);
     new.prepare_create(now);

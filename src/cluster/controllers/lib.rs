@@ -26,6 +26,8 @@ pub mod expectations;
 pub mod garbage_collector;
 pub mod history;
 pub mod job;
+mod job_set;
+mod kueue;
 mod load_balancer;
 pub mod manager;
 pub mod namespace;
@@ -57,6 +59,7 @@ use autoscaler::metrics::MetricSources;
 use clustersim_base::planted::Planted;
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, KubernetesVersion, Name, Stream, Time};
+use clustersim_kueue::jobs::Installation;
 use clustersim_objects::{Edition, Key, Kind, Node, Object, Pod, ServedKinds, Stored};
 use clustersim_protocol::client::{Cache, Change, LeaderTimings, Reply};
 use clustersim_protocol::wire::api::{Reason, Verb};
@@ -123,6 +126,8 @@ pub struct Config {
     pub volume_attach_time: Duration,
     /// Time that a driver takes to detach a volume from a node. Default 3 s.
     pub volume_detach_time: Duration,
+    /// Set if the cluster has Kueue.
+    pub kueue: Option<Arc<Installation>>,
     /// A bug, for tests of the checks.
     pub planted: Planted,
 }
@@ -153,6 +158,7 @@ impl Default for Config {
             volume_delete_time: Duration::from_secs(1),
             volume_attach_time: Duration::from_secs(3),
             volume_detach_time: Duration::from_secs(3),
+            kueue: None,
             planted: Planted::default(),
         }
     }
@@ -193,6 +199,13 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
         all.push(Adapter::boxed(endpoints::MirroringController));
         all.push(Adapter::boxed(volumes::Resizer::new(config.volume_provision_time)));
         all.push(Adapter::boxed(role_aggregation::RoleAggregationController));
+    }
+    // The real controller of JobSets may connect to an open cluster.
+    if let Some(kind) = config.kinds.iter().find(|kind| kind.is_job_set() && !config.kinds.is_open()) {
+        all.push(Adapter::boxed(job_set::JobSetController::new(*kind)));
+    }
+    if let Some(installation) = &config.kueue {
+        all.push(Adapter::boxed(kueue::KueueController::new(installation.clone(), &config.kinds)));
     }
     all.retain(|controller| controller.watches().iter().all(|kind| config.kinds.contains(kind)));
     all.retain(|controller| config.without.iter().all(|name| name != controller.name()));

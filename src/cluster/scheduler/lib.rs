@@ -90,6 +90,8 @@ pub struct Config {
     pub policy: Option<Arc<PlacementPolicy>>,
     /// If set, a program takes the decisions. The host must then call [`Scheduler::consult`].
     pub external: Option<external::RunStart>,
+    /// If set, the scheduler alone orders whole jobs as a batch scheduler does.
+    pub discipline: Option<study::timed::Discipline>,
     pub extensions: extensions::Extensions,
     /// Record every rejection reason and score for these pods. Used to explain a run; it does not
     /// change the run.
@@ -123,6 +125,7 @@ impl Default for Config {
             pod_max_backoff: Duration::from_secs(10),
             policy: None,
             external: None,
+            discipline: None,
             extensions: Default::default(),
             explained: None,
             kinds: ServedKinds::default(),

@@ -271,6 +271,7 @@ pub(crate) fn words(kind: HarmKind, of: &str, amount: Amount) -> (String, String
         }
         UnfinishedJobs => (format!("{} of {of} did not complete", some("Job")), format!("incomplete Jobs of {of}")),
         JobSeconds => (format!("a Job of {of} was not complete for {n}"), format!("the time of a Job of {of}")),
+        QueuedSeconds => (format!("{of} waited in its queue for {n}"), format!("the wait of {of} in its queue")),
         MissedRuns => (format!("{of} missed {}", some("run")), format!("missed runs of {of}")),
         LateRuns => (format!("{} of {of} began late", some("run")), format!("late runs of {of}")),
         LeaderlessSeconds => (format!("{of} had no leader for {n}"), format!("{of} has no leader")),

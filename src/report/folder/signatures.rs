@@ -19,11 +19,12 @@ pub const PROCESSES: &str = "processes";
 const JOURNAL: &str = "journal.jsonl";
 
 /// The columns that the header of each table has had in all versions.
-const TABLES: [(&str, &str); 31] = [
+const TABLES: [(&str, &str); 32] = [
     ("allocation", "workload,sc_policy,tune,seed,total_gpus,0,1,"),
     ("api", "time,server,cpu,memory_bytes,seats,queued,answered,refused,"),
     ("api-requests", "client,verb,resource,level,answered,refused,timed_out,"),
     ("autoscaling", "time,autoscaler,metric,current,target,replicas,wanted,limited_by"),
+    ("batch-jobs", "namespace,name,queue,pods,gpus,arrived,scheduled,ended,wait,"),
     ("calls", "time,since,caller,callee,sent,ok,retries,mean,failure"),
     ("compare", "figure,unit,a,b,difference"),
     ("cost", "time,nodes,starting,hourly_cost,cost,node_hours,pods_moved,"),

@@ -116,9 +116,15 @@ fn faults_or_steps(record: &Record, kind: &str, number: &str) -> Result<Vec<Topi
 
 /// The workload that a name without a kind refers to.
 fn workload(record: &Record, text: &str, namespace: &str) -> Result<Topic, String> {
-    if let Some(Reference { kind: None, namespace: given, name }) = Reference::parse(text) {
-        let named: SortedSet<&Key> =
-            keys(record).filter(|key| key.kind().is_workload() && key.name() == name).collect();
+    let plain = text.strip_prefix("jobset/").unwrap_or(text);
+    if let Some(Reference { kind: None, namespace: given, name }) = Reference::parse(plain) {
+        let is_workload = |key: &Key| key.kind().is_workload() || key.kind().is_job_set();
+        let mut named: SortedSet<&Key> = keys(record).filter(|key| is_workload(key) && key.name() == name).collect();
+        // The job of a trace is a pod, or a gang of pods.
+        if named.is_empty() {
+            named.extend(super::conclusion::first_pod_of(record, name));
+            named.extend(keys(record).filter(|key| key.kind() == Kind::Pod && key.name() == name));
+        }
         let wanted = given.unwrap_or(namespace);
         let mut found: Vec<&Key> = named.iter().copied().filter(|key| key.namespace() == wanted).collect();
         if found.is_empty() && given.is_none() {

@@ -244,6 +244,7 @@ fn phrases(record: &Record, fact: &Fact, [was, its]: [&str; 2]) -> Words {
         }
 
         What::Scaling(scaling) => once(of_scaling(scaling, [was, its])),
+        What::Queueing(queueing) => once(format!("{was} {queueing}")),
 
         What::EtcdOperations { sent, ok, .. } => once(format!("began {sent} operations, of which {ok} were answered")),
         What::Traffic { sent, ok, .. } => once(format!("sent {sent} requests, of which {ok} succeeded")),

@@ -64,7 +64,7 @@ const LOSSES: &str = "fault,target,at,workload,detected,evicted,evicted_last,rep
                       down_seconds,service,failed_requests,first_failed,last_failed,worst_second,\
                       failed_in_worst_second,measured_cause";
 
-const TABLES: [Table; 21] = [
+const TABLES: [Table; 22] = [
     Table {
         file: "pods.csv",
         header: "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end,finished,removed,\
@@ -94,9 +94,10 @@ const TABLES: [Table; 21] = [
     Table {
         file: "waits.csv",
         header: "queue,pods,mean,p50,p95,longest",
-        applies: |report| report.has_trace(),
+        applies: trace::has_jobs,
         rows: trace::waits,
     },
+    Table { file: "batch-jobs.csv", header: trace::JOBS, applies: trace::has_jobs, rows: trace::jobs },
     Table { file: "cost.csv", header: fleet::COST, applies: |report| report.fleet.is_some(), rows: fleet::cost },
     Table {
         file: "machines.csv",

@@ -33,6 +33,14 @@ pub struct Trace {
     /// whole cluster, each pod then belongs to a Job. Default false: the pod is lost.
     #[serde(default)]
     pub resubmit: bool,
+    /// With the scheduler alone: how each job saves its work. An interrupted job then begins again
+    /// from its last checkpoint. Default: it loses all its work.
+    #[serde(default)]
+    pub checkpoints: Option<Checkpoints>,
+    /// With a cluster: the annotations of each pod, such as
+    /// "kueue.x-k8s.io/podset-required-topology".
+    #[serde(default)]
+    pub annotations: SortedMap<String, String>,
     /// Without a cluster: a file with the order in which pods and nodes arrive, with the columns
     /// seed, kind (pod or node) and name. Default: a random order, drawn as in the study of the
     /// openb trace.
@@ -76,6 +84,18 @@ pub struct Trace {
     pub files: SortedMap<String, String>,
 }
 
+/// The checkpoints of the jobs of a trace.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+pub struct Checkpoints {
+    /// The work between two checkpoints, at least 1s. Default: there are none.
+    pub every: Option<Span>,
+    /// How long the work pauses for each checkpoint. Default 0s.
+    pub takes: Option<Span>,
+    /// How long a job that begins again holds its nodes before its work goes on. Default 0s.
+    pub restart: Option<Span>,
+}
+
 /// The size of a trace's nodes.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
@@ -84,7 +104,8 @@ pub struct TraceNodeSize {
     pub cpu: Option<Amount>,
     /// The memory of each node, such as "64Gi". Default: enough that the CPU runs out first.
     pub memory: Option<Amount>,
-    /// The number of GPUs, at most 16. Default: enough for the largest pod.
+    /// The number of GPUs, at most 16. Default: enough for the largest pod, or 8 if that has more than
+    /// 16.
     pub gpus: Option<u64>,
 }
 
@@ -145,12 +166,22 @@ pub struct PodColumns {
     /// A whole number. A pod with a higher one is tried first, but does not preempt. Default
     /// "priority".
     pub priority: Option<String>,
-    /// The pod's queue, for an external policy and for the waits by queue. Default "queue".
+    /// The pod's queue, by which the waits are grouped. With Kueue, it names a LocalQueue. Default
+    /// "queue".
     pub queue: Option<String>,
-    /// A name that the pods of a gang share, for an external policy. Default "gang".
+    /// A name that the pods of a gang share. Default "gang".
     pub gang: Option<String>,
-    /// The expected duration, for an external policy. Default "estimate".
+    /// The expected duration, for the policies that plan ahead. Default "estimate".
     pub estimate: Option<String>,
+    /// The number of nodes of a job. The row becomes a gang whose pods share its requests. Default
+    /// "nodes".
+    pub nodes: Option<String>,
+    /// The number of pods of a job. The row becomes a gang in which each pod has its requests.
+    /// Default "workers".
+    pub workers: Option<String>,
+    /// The wait in the real cluster, which is shown beside the simulated one. Default "wait", or
+    /// else the time from the arrival until the start.
+    pub wait: Option<String>,
 }
 
 /// The names of the columns with the nodes' properties. A column that is named here must exist.
@@ -193,6 +224,13 @@ pub enum Policy {
     WorstFit,
     /// With a cluster: the score plugins of the Kubernetes scheduler, as without a policy.
     Default,
+    /// With the scheduler alone: jobs start in the order of their arrival, and none overtakes.
+    Fifo,
+    /// With the scheduler alone: the job with the shortest estimate starts first.
+    ShortestFirst,
+    /// With the scheduler alone: EASY backfilling. A job overtakes only if the estimates say that it
+    /// does not delay the first one.
+    Easy,
     /// With a cluster: the program after `--` on the command line takes all decisions.
     External,
     /// Several policies together, each with a weight from 1 to 100. With a cluster, score plugins

@@ -38,6 +38,19 @@ impl Lowering<'_> {
         let mut behaviours = BTreeMap::new();
         for (name, behaviour) in &scenario.behaviours {
             let path = at("behaviours", name);
+            let jobs = self.jobs_of_job_set(name);
+            for job in &jobs {
+                let lowered = self.of_workload(job.name(), behaviour, &path);
+                if !scenario.behaviours.contains_key(job.name()) {
+                    behaviours.insert(of_one(job), lowered);
+                }
+                if !self.errors.is_empty() {
+                    break;
+                }
+            }
+            if !jobs.is_empty() {
+                continue;
+            }
             let key = self.behaviour_key(name, &path);
             for image in behaviour.images.keys() {
                 self.check_image_of_behaviour(image, &scenario.steps, &at(&at(&path, "images"), image));

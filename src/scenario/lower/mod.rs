@@ -12,6 +12,8 @@ pub(crate) mod external;
 pub(super) mod faults;
 mod gates;
 mod images;
+mod job_sets;
+mod kueue;
 mod maintenance;
 mod members;
 mod metric_bounds;
@@ -28,6 +30,7 @@ mod symptoms;
 mod trace;
 mod trace_nodes;
 mod trace_objects;
+mod trace_queues;
 mod trace_workload;
 mod traffic;
 mod warnings;
@@ -125,6 +128,8 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         cloud: None,
         owner_names: SortedSet::new(),
         api_load: Default::default(),
+        kueue: None,
+        gpu_resource: Name::new(clustersim_scheduler::policies::GPU_RESOURCE),
     };
     if lowering.refuse_late_faults(scenario) {
         return Err(lowering.errors);
@@ -254,6 +259,9 @@ pub struct Lowering<'a> {
     /// The names of the node groups and NodePools of autoscalers.
     owner_names: SortedSet<String>,
     api_load: cluster::capacity::ApiLoad,
+    kueue: Option<Arc<clustersim_kueue::jobs::Installation>>,
+    /// The extended resource that stands for the GPUs of a trace.
+    gpu_resource: Name,
 }
 
 impl Lowering<'_> {
@@ -292,6 +300,9 @@ impl Lowering<'_> {
         // Lower steps before everything that may refer to the objects that they apply.
         let mut steps = self.steps(&scenario.steps);
         let written_steps = steps.len();
+        self.kueue = self.installation();
+        timings.controllers.kueue = self.kueue.clone();
+        timings.apiserver.kueue = self.kueue.clone();
         let replay = self.replay(scenario, cluster, &mut parts).unwrap_or_default();
         self.lower_cloud(scenario, cluster, &mut timings);
         let mut gates = SortedMap::new();
@@ -329,6 +340,8 @@ impl Lowering<'_> {
         let scheduler_alone = self.scheduler_alone(scenario, cluster, &faults);
         timings.scheduler.policy =
             self.placement_policy(scenario.policy.as_ref(), cluster, scheduler_alone.and(replay.pods.as_deref()));
+        timings.scheduler.discipline =
+            self.discipline(scenario.policy.as_ref(), scheduler_alone.and(replay.pods.as_deref()));
         let initial = match scenario.initial {
             file::Initial::Empty => plan::Initial::Empty,
             file::Initial::Running if imported.is_some() => plan::Initial::Empty,

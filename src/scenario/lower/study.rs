@@ -57,6 +57,7 @@ impl Lowering<'_> {
                 error.expecting("only the pods of the trace, \"powerLoss\" of nodes, and conditions about \"pods\" or a \"metric\", or no \"schedulerAlone\"")
             });
         }
+        self.only_queues();
         let delay = |span: Option<Span>, default: Duration| span.map_or(default, |span| span.0);
         let default = FixedDelays::default();
         Some(FixedDelays {
@@ -96,6 +97,9 @@ impl Lowering<'_> {
             ("trace.nodeCount", trace.node_count.is_some()),
             ("trace.nodeSize", trace.node_size.is_some()),
             ("trace.resubmit", trace.resubmit),
+            ("trace.checkpoints", trace.checkpoints.is_some()),
+            ("trace.annotations", !trace.annotations.is_empty()),
+            ("workload", !scenario.workload.is_empty()),
             ("faults", !scenario.faults.is_empty()),
             ("trace.rate", trace.rate.is_some()),
             ("trace.image", trace.image.is_some()),
@@ -282,9 +286,8 @@ impl Lowering<'_> {
 }
 
 /// The fields that need more than the scheduler, and whether the scenario has them.
-fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 16] {
+fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 15] {
     [
-        ("workload", !scenario.workload.is_empty()),
         ("imported", scenario.imported.is_some()),
         ("build", !scenario.build.is_empty()),
         ("initial", scenario.initial == file::Initial::Running),

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use clustersim_manifest::{InputError, Node, Place, Step, Value};
 use clustersim_traces::columns::Wanted;
 use clustersim_traces::nodes::{self, NodeNames, NodeRow};
-use clustersim_traces::pods::{PodNames, PodRows};
+use clustersim_traces::pods::{Field, PodNames, PodRows};
 use clustersim_traces::table::CsvTable;
 use clustersim_traces::{Findings, Text, swf};
 
@@ -27,22 +27,26 @@ impl Lowering<'_> {
 
     pub fn trace_pods(&mut self, trace: &Trace, text: &Text) -> PodRows {
         let written = trace.pod_columns.clone().unwrap_or_default();
-        let names = PodNames {
-            name: written.name.as_deref(),
-            cpu: written.cpu.as_deref(),
-            memory: written.memory.as_deref(),
-            gpus: written.gpus.as_deref(),
-            gpu_milli: written.gpu_milli.as_deref(),
-            gpu_models: written.gpu_models.as_deref(),
-            arrival: written.arrival.as_deref(),
-            duration: written.duration.as_deref(),
-            start: written.start.as_deref(),
-            end: written.end.as_deref(),
-            priority: written.priority.as_deref(),
-            queue: written.queue.as_deref(),
-            gang: written.gang.as_deref(),
-            estimate: written.estimate.as_deref(),
-        };
+        let columns = [
+            (Field::Name, &written.name),
+            (Field::Cpu, &written.cpu),
+            (Field::Memory, &written.memory),
+            (Field::Gpus, &written.gpus),
+            (Field::GpuMilli, &written.gpu_milli),
+            (Field::GpuModels, &written.gpu_models),
+            (Field::Nodes, &written.nodes),
+            (Field::Workers, &written.workers),
+            (Field::Arrival, &written.arrival),
+            (Field::Duration, &written.duration),
+            (Field::Start, &written.start),
+            (Field::End, &written.end),
+            (Field::Wait, &written.wait),
+            (Field::Priority, &written.priority),
+            (Field::Queue, &written.queue),
+            (Field::Gang, &written.gang),
+            (Field::Estimate, &written.estimate),
+        ];
+        let names = PodNames(columns.into_iter().filter_map(|(field, name)| Some((field, name.as_deref()?))).collect());
         let pods = match trace.format {
             TraceFormat::Openb => PodRows::read(text, None, &mut self.findings()),
             TraceFormat::Csv => PodRows::read(text, Some(&names), &mut self.findings()),

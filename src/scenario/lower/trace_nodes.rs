@@ -7,14 +7,15 @@ use clustersim_base::words::count;
 use clustersim_base::{Name, Order, SortedMap};
 use clustersim_manifest::InputError;
 use clustersim_objects::{Quantity, validation};
-use clustersim_scheduler::policies::{GPU_MODEL_LABEL, GPU_RESOURCE, MOST_GPUS, WHOLE_GPU};
+use clustersim_scheduler::policies::{GPU_MODEL_LABEL, MOST_GPUS, WHOLE_GPU};
 use clustersim_traces::nodes::NodeRow;
-use clustersim_traces::pods::PodRows;
+use clustersim_traces::pods::{PodRows, Shape};
 use clustersim_traces::values::MOST_AMOUNT;
 use clustersim_traces::{Text, line_start, names};
 
 use super::cluster::{DEFAULT_REGION, LABEL, Parts, Spot};
 use super::study::PODS;
+use super::trace_queues::thousandths_of;
 use super::{Lowering, MAX_NODES, is_label, short};
 use crate::file::{self, Trace, TraceNodeSize};
 
@@ -23,6 +24,8 @@ const GROUP: &str = "trace";
 /// The mean load for which the number of nodes is chosen. Some pods then wait, as in a real queue.
 const LOAD: f64 = 0.8;
 const GIB: i64 = 1 << 30;
+/// The GPUs of a node if jobs span several.
+const USUAL_GPUS: usize = 8;
 
 impl Trace {
     pub(crate) fn has_nodes(&self) -> bool {
@@ -41,6 +44,10 @@ fn node_for(pods: &PodRows, size: &TraceNodeSize, count: Option<u64>) -> NodeRow
     let cpu = size.cpu.map_or(cores as i64 * 1000, |cpu| cpu.0.milli_value()).min(MOST_AMOUNT);
     let most_gpus = shapes.iter().map(|shape| shape.gpus).max().unwrap_or(0);
     let gpus = size.gpus.map_or(most_gpus, |gpus| gpus as usize);
+    // The GPUs of a node should run out before its CPU.
+    let for_gpus = shapes.iter().filter(|shape| shape.gpus > 0 && size.cpu.is_none() && pods.processors.is_none());
+    let cpu =
+        for_gpus.map(|shape| shape.cpu.saturating_mul((gpus / shape.gpus) as i64)).fold(cpu, i64::max).min(MOST_AMOUNT);
     let mut memory = (16 * GIB) as f64;
     for shape in shapes {
         let copies = if shape.cpu > 0 { cpu as f64 / shape.cpu as f64 } else { gpus.max(1) as f64 };
@@ -56,14 +63,37 @@ fn count_for(pods: &PodRows, node: &NodeRow) -> u64 {
     }
     let work = pods.work();
     let on_one_node = work.seconds_on(node.cpu as f64, node.memory as f64, node.gpus as f64 * WHOLE_GPU as f64);
-    ((on_one_node / work.length.as_secs_f64().max(1.0) / LOAD).ceil() as u64).clamp(1, MAX_NODES)
+    (on_one_node / work.length.as_secs_f64().max(1.0) / LOAD).ceil() as u64
+}
+
+/// How many pods of a shape fit on a node.
+fn copies_on(node: &NodeRow, shape: &Shape) -> u64 {
+    let gpus = (node.gpus as i64 * WHOLE_GPU, shape.gpus as i64 * shape.gpu_milli);
+    let all = [(node.cpu, shape.cpu), (node.memory, shape.memory), gpus, (PODS, 1)];
+    all.into_iter().filter_map(|(offered, needed)| offered.checked_div(needed)).min().unwrap_or(1) as u64
 }
 
 impl Lowering<'_> {
     /// The allocatable amount of a resource on each node. CPU is in thousandths.
-    pub fn offered(&self, resource: &'static str) -> impl Iterator<Item = i64> {
+    pub fn offered<'s>(&'s self, resource: &'s str) -> impl Iterator<Item = i64> + 's {
         let amounts = self.topology.nodes.iter().filter_map(move |node| node.shape.allocatable.get(resource));
         amounts.map(move |amount| if resource == "cpu" { amount.milli_value() } else { amount.value() })
+    }
+
+    /// The thousandths of GPUs on each node that has any.
+    pub fn offered_gpus(&self) -> impl Iterator<Item = i64> {
+        self.offered(&self.gpu_resource).map(|units| units.saturating_mul(thousandths_of(&self.gpu_resource)))
+    }
+
+    /// The number of GPUs of the largest node, before the equal nodes exist.
+    pub fn gpus_of_node(&self, trace: &Trace, pods: &PodRows) -> usize {
+        if trace.nodes.is_some() || !trace.has_nodes() {
+            return (self.offered_gpus().max().unwrap_or(0) / WHOLE_GPU) as usize;
+        }
+        let largest = pods.arriving_shapes().iter().map(|shape| shape.gpus).max().unwrap_or(0);
+        let stated = trace.node_size.as_ref().and_then(|size| size.gpus);
+        stated
+            .map_or(if largest > MOST_GPUS { USUAL_GPUS } else { largest }, |gpus| gpus.min(MOST_GPUS as u64) as usize)
     }
 
     /// Adds the nodes of the trace's file, or a share of them.
@@ -85,7 +115,7 @@ impl Lowering<'_> {
             rows.truncate(kept);
             rows.order_by(|a, b| a.name.cmp(&b.name));
         }
-        self.replayed_nodes(cluster, parts, &text, rows);
+        self.replayed_nodes(cluster, parts, &text, rows.into_iter().map(|row| (row, SortedMap::new())).collect());
     }
 
     /// Adds the nodes of `nodeCount` and `nodeSize`, and says what it has assumed.
@@ -95,7 +125,11 @@ impl Lowering<'_> {
         }
         let size = trace.node_size.clone().unwrap_or_default();
         let node = node_for(pods, &size, trace.node_count);
-        let nodes = trace.node_count.unwrap_or_else(|| count_for(pods, &node));
+        let nodes = trace.node_count.unwrap_or_else(|| {
+            let for_quotas = self.nodes_of_quotas(&node).min(pods.rows.len() as u64);
+            let for_load = if for_quotas > 0 { for_quotas } else { count_for(pods, &node) };
+            for_load.max(pods.nodes_of_largest_gang(|shape| copies_on(&node, shape))).clamp(1, MAX_NODES)
+        });
         for (path, value, range) in
             [("trace.nodeCount", nodes, 1..=MAX_NODES), ("trace.nodeSize.gpus", node.gpus as u64, 0..=MOST_GPUS as u64)]
         {
@@ -115,10 +149,17 @@ impl Lowering<'_> {
             self.findings().warn(text, None, message);
         }
         let rows = (1..=nodes).map(|number| NodeRow { name: format!("worker-{number}").into(), ..node.clone() });
-        self.replayed_nodes(cluster, parts, text, rows.collect());
+        let labels = self.flavor_labels(text, &node, nodes);
+        self.replayed_nodes(cluster, parts, text, rows.zip(labels).collect());
     }
 
-    fn replayed_nodes(&mut self, cluster: &file::Cluster, parts: &Parts, text: &Text, rows: Vec<NodeRow>) {
+    fn replayed_nodes(
+        &mut self,
+        cluster: &file::Cluster,
+        parts: &Parts,
+        text: &Text,
+        rows: Vec<(NodeRow, SortedMap<String, String>)>,
+    ) {
         if (self.topology.nodes.len() + rows.len()) as u64 > MAX_NODES {
             self.error("trace.nodes", format!("{} nodes are too many", rows.len()), |error| {
                 error.expecting(format!("{MAX_NODES} or less"))
@@ -126,14 +167,13 @@ impl Lowering<'_> {
             return;
         }
         let zone = cluster.control_plane.zones.first().map_or("zone-1", String::as_str).to_owned();
-        for row in rows {
+        for (row, mut labels) in rows {
             let mut capacity = BTreeMap::from([
                 (Name::new("cpu"), Quantity::from_milli(row.cpu)),
                 (Name::new("memory"), Quantity::from_bytes(row.memory)),
                 (Name::new("pods"), Quantity::from_units(PODS.max(row.cpu / 1000))),
                 (Name::new("ephemeral-storage"), Quantity::from_bytes(100 << 30)),
             ]);
-            let mut labels = SortedMap::new();
             if row.gpus > 0 {
                 let milli = row.gpus as i64 * WHOLE_GPU;
                 // The API server would refuse the Node.
@@ -142,8 +182,11 @@ impl Lowering<'_> {
                     self.errors
                         .push(InputError::new(&text.shown, Some(line_start(row.line)), "", message).expecting(LABEL));
                 }
-                capacity.insert(Name::new(GPU_RESOURCE), Quantity::from_units(milli));
-                labels.insert(GPU_MODEL_LABEL.to_owned(), row.model.clone());
+                capacity.insert(
+                    self.gpu_resource.clone(),
+                    Quantity::from_units(milli / thousandths_of(&self.gpu_resource)),
+                );
+                labels.entry(GPU_MODEL_LABEL.to_owned()).or_insert(row.model.clone());
             }
             let spot = Spot { region: DEFAULT_REGION, zone: &zone, rack: &format!("{zone}-rack-1") };
             let name = Name::new(&row.name);

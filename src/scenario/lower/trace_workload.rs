@@ -16,19 +16,24 @@ use clustersim_base::words::{count, span};
 use clustersim_base::{Duration, Name, Order, SortedSet, Stream, Time};
 use clustersim_manifest::{Concern, InputError};
 use clustersim_objects::Object;
-use clustersim_scheduler::policies::GPU_RESOURCE;
+use clustersim_objects::gang::Checkpoints;
+use clustersim_objects::job_set::job_name;
+use clustersim_scheduler::policies::{GPU_RESOURCE, WHOLE_GPU};
 use clustersim_scheduler::study::{Pod, draw};
-use clustersim_scheduler::trace::{TracePod, TracePods};
+use clustersim_scheduler::trace::{TRACE_LABEL, TracePod, TracePods};
 use clustersim_simulator::engine::plan::{Action, Behaviour, Step};
 use clustersim_simulator::models::distribution::Distribution;
 use clustersim_traces::arrivals::{self, Work};
-use clustersim_traces::pods::PodRows;
+use clustersim_traces::gangs::NodeSize;
+use clustersim_traces::pods::{PodRows, Shape};
 use clustersim_traces::{Text, line_start};
 
 use super::cluster::Parts;
-use super::trace_objects::job_of;
+use super::cluster::policy::has_scores;
+use super::trace_objects::{Setting, job_of, job_set_of, put_into_queue, replicated_job};
 use super::{Lowering, MAX_DURATION, MAX_PODS};
-use crate::file::{self, Scenario, Trace, TraceFormat};
+use crate::file::{self, Scenario, Trace};
+use crate::undecided::Undecided;
 use crate::units::format_duration;
 
 /// The default image of the pods. Every node has it.
@@ -55,6 +60,7 @@ impl Lowering<'_> {
     pub fn replay(&mut self, scenario: &Scenario, cluster: &file::Cluster, parts: &mut Parts) -> Option<Replay> {
         let trace = scenario.trace.as_ref()?;
         self.check_replay(trace);
+        self.choose_gpu_resource();
         self.listed_nodes(trace, cluster, parts);
         match &trace.image {
             None => parts.images.preloaded.push(Name::new(IMAGE)),
@@ -65,31 +71,48 @@ impl Lowering<'_> {
         }
         let text = self.trace_text(trace, &trace.pods, "pods")?;
         let mut rows = self.trace_pods(trace, &text);
+        let namespaces = self.local_queues(&text, &mut rows);
+        let gpus = self.gpus_of_node(trace, &rows);
+        self.split_jobs(&text, &mut rows, NodeSize { cpu: 0, gpus })?;
         self.equal_nodes(trace, cluster, parts, &text, &rows);
         if !self.errors.is_empty() {
             return None;
         }
-        if trace.format == TraceFormat::Swf {
-            self.split_jobs(&text, &mut rows)?;
-        }
+        let cpu = (self.offered("cpu").max().unwrap_or(0) / 1000).max(1) * 1000;
+        self.split_jobs(&text, &mut rows, NodeSize { cpu, gpus })?;
         rows.mend_names(&text, &mut self.findings());
         let mut pods = self.arrivals(scenario, trace, &text, &rows);
         if scenario.duration.is_none() && !pods.is_empty() {
             self.end_with_last_pod(&text, Work::of(&pods, &rows.shapes, self.start), pods.len());
         }
         let (shapes, has_gangs) = arrivals::complete(&mut pods, &rows.shapes);
-        if has_gangs && scenario.policy != Some(file::Policy::External) {
-            let message = "a built-in policy starts each pod of a gang by itself, so its waits are too short";
+        let is_alone = trace.scheduler_alone.is_some();
+        if has_gangs && !is_alone && self.kueue.is_none() && scenario.policy != Some(file::Policy::External) {
+            let message =
+                "the scheduler of a whole cluster starts each pod of a gang by itself, so its waits are too short";
             self.findings().warn(&text, None, message.to_owned());
         }
-        let is_alone = trace.scheduler_alone.is_some();
+        self.check_gpus(scenario, &text, &shapes);
         self.make_room(&text, pods.len() as u64, if is_alone { shapes.len() } else { pods.len() })?;
         self.pods += pods.len() as u64;
-        let objects = self.templates(&text, &shapes, trace.image.as_deref().unwrap_or(IMAGE))?;
-        let pods = Arc::new(TracePods { pods, resubmits: trace.resubmit, ..objects });
+        let setting = Setting {
+            image: trace.image.as_deref().unwrap_or(IMAGE),
+            gpu_resource: self.gpu_resource.clone(),
+            annotations: trace.annotations.clone(),
+            namespaces,
+        };
+        let objects = self.templates(&text, &shapes, &setting)?;
+        let checkpoints = self.checkpoints(trace);
+        let resubmits = trace.resubmit || checkpoints.is_some() || self.kueue.is_some();
+        let pods = TracePods { pods, resubmits, checkpoints, gpu_resource: setting.gpu_resource, ..objects };
+        if let Some(rule) = pods.templates.first().and_then(|pod| Undecided::of_queue(pod, self.kueue.as_deref())) {
+            let message = format!("the pods of the trace {}, and {}", rule.predicate(), rule.gap());
+            self.warn(Concern::Undecided(TRACE_LABEL.1.to_owned()), "trace.annotations", message);
+        }
         if !is_alone {
             return self.applied(&text, pods);
         }
+        let pods = Arc::new(pods);
         // Only expectations need to find pods by their names.
         if scenario.expectations.iter().any(|expectation| expectation.pods.is_some()) {
             let objects = pods.pods.iter().map(|pod| pod.object(&pods.templates));
@@ -158,20 +181,49 @@ impl Lowering<'_> {
         self.fit_into_memory(text, pods, objects)
     }
 
-    /// A job of a parallel machine may need the processors of several nodes.
-    fn split_jobs(&mut self, text: &Text, rows: &mut PodRows) -> Option<()> {
-        let node_cpu = (self.offered("cpu").max().unwrap_or(0) / 1000).max(1) * 1000;
-        let pods = rows.count_after_split(node_cpu);
+    /// A job may need the GPUs or the processors of several nodes.
+    fn split_jobs(&mut self, text: &Text, rows: &mut PodRows, node: NodeSize) -> Option<()> {
+        let pods = rows.count_after_split(node);
         self.make_room(text, pods, 0)?;
         if pods > rows.rows.len() as u64 {
-            let message = format!(
-                "a job with more than {} processors is a gang, and each of its pods counts in the waits",
-                node_cpu / 1000
-            );
-            self.findings().warn(text, None, message);
-            rows.split_jobs(node_cpu);
+            rows.split_jobs(node);
         }
         Some(())
+    }
+
+    /// Warns of what needs thousandths of GPUs, if the cluster counts whole ones.
+    fn check_gpus(&mut self, scenario: &Scenario, text: &Text, shapes: &[Shape]) {
+        let resource = self.gpu_resource.clone();
+        if resource == GPU_RESOURCE {
+            return;
+        }
+        if shapes.iter().any(|shape| shape.gpus > 0 && shape.gpu_milli < WHOLE_GPU) {
+            self.findings().warn(text, None, format!("a part of a GPU counts as a whole {resource}"));
+        }
+        if scenario.policy.as_ref().is_some_and(has_scores) && shapes.iter().any(|shape| shape.gpus > 0) {
+            self.warn(Concern::Other, "policy", format!("this policy scores nodes without regard to {resource}"));
+        }
+    }
+
+    fn checkpoints(&mut self, trace: &Trace) -> Option<Checkpoints> {
+        let written = trace.checkpoints.as_ref()?;
+        if trace.scheduler_alone.is_none() {
+            let message = "only the scheduler alone simulates checkpoints".to_owned();
+            self.error("trace.checkpoints", message, |error| error.expecting("\"schedulerAlone\" in the same trace"));
+        }
+        let [every, takes, restart] = [written.every, written.takes, written.restart].map(|it| it.map(|span| span.0));
+        if every.is_some_and(|every| every < Duration::from_secs(1)) {
+            self.error("trace.checkpoints.every", "this is too short".to_owned(), |error| {
+                error.expecting("1s or more")
+            });
+        }
+        for (field, time) in [("takes", takes), ("restart", restart)] {
+            if time > Some(LATE) {
+                let path = super::at("trace.checkpoints", field);
+                self.error(&path, "this is too long".to_owned(), |error| error.expecting("1d or less"));
+            }
+        }
+        Some(Checkpoints { every, takes: takes.unwrap_or_default(), restart: restart.unwrap_or_default() })
     }
 
     fn arrivals(&mut self, scenario: &Scenario, trace: &Trace, text: &Text, rows: &PodRows) -> Vec<TracePod> {
@@ -208,7 +260,7 @@ impl Lowering<'_> {
     /// Arrivals at random times and in random order.
     fn at_a_rate(&mut self, trace: &Trace, rate_milli: u64, all: &PodRows, start: Time) -> Vec<TracePod> {
         let rows = &all.rows;
-        let gpus = self.offered(GPU_RESOURCE).sum::<i64>();
+        let gpus = self.offered_gpus().sum::<i64>();
         let load = self.load(trace);
         if !(1..=1_000_000_000).contains(&rate_milli) {
             self.error("trace.rate", "the rate is out of range".to_owned(), |error| {
@@ -259,8 +311,8 @@ impl Lowering<'_> {
                 format!("{} without a duration will never end", count(work.endless, "pod")),
             );
         }
-        let [cpu, memory, gpu] =
-            ["cpu", "memory", GPU_RESOURCE].map(|name| self.offered(name).map(|it| it as f64).sum());
+        let [cpu, memory] = ["cpu", "memory"].map(|name| self.offered(name).map(|it| it as f64).sum());
+        let gpu = self.offered_gpus().map(|it| it as f64).sum();
         let seconds = work.length.as_secs().max(work.seconds_on(cpu, memory, gpu) as u64);
         if seconds > MAX_DURATION.as_secs() / 2 {
             let error = InputError::new(&text.shown, None, "", "the trace would take more than 50 years".to_owned());
@@ -282,13 +334,25 @@ impl Lowering<'_> {
     }
 
     /// The steps that apply the pods to a whole cluster, and how long these run.
-    fn applied(&mut self, text: &Text, trace: Arc<TracePods>) -> Option<Replay> {
-        let mut replay = Replay { pods: Some(trace.clone()), ..Replay::default() };
+    fn applied(&mut self, text: &Text, mut trace: TracePods) -> Option<Replay> {
+        let mut replay = Replay::default();
         let job = if trace.resubmits { Some(self.job(text)?) } else { None };
         let mut objects = Vec::from_iter(trace.classes.iter().map(|class| (self.start, class.clone())));
+        if self.kueue.is_some() {
+            objects.extend(self.job_sets(text, &mut trace));
+        }
         for pod in &trace.pods {
             let object = pod.object(&trace.templates);
-            objects.push((pod.arrives, Arc::new(job.as_ref().map(|job| job_of(&object, job)).unwrap_or(object))));
+            let mut applied = job.as_ref().map_or_else(|| object.clone(), |job| job_of(&object, job));
+            if self.kueue.is_some() {
+                put_into_queue(&mut applied, &object);
+            }
+            if self.kueue.is_some() && pod.gang().is_some() {
+                // Its JobSet creates it.
+                self.objects.insert(applied.key(), Arc::new(applied));
+            } else {
+                objects.push((pod.arrives, Arc::new(applied)));
+            }
             // A Job without a behaviour would be assumed to end soon.
             if pod.lasts.is_some() || job.is_some() {
                 let behaviour =
@@ -303,7 +367,31 @@ impl Lowering<'_> {
             }
             replay.steps.push(step(at, object));
         }
+        replay.pods = Some(Arc::new(trace));
         Some(replay)
+    }
+
+    /// A JobSet for each gang, with the arrival of its last pod. The pods get the names of its Jobs.
+    fn job_sets(&mut self, text: &Text, trace: &mut TracePods) -> Vec<(Time, Arc<Object>)> {
+        let mut job_sets = Vec::new();
+        for (position, members) in trace.gangs().into_iter().enumerate() {
+            let Some(members) = members.filter(|members| members.last() == Some(&position)) else { continue };
+            let gang = trace.pods[position].job_name().clone();
+            let pods = Vec::from_iter(members.iter().map(|member| trace.pods[*member].object(&trace.templates)));
+            for (number, member) in members.iter().enumerate() {
+                trace.pods[*member].name = job_name(&gang, &replicated_job(number), 0).into();
+            }
+            let has_valid_names = super::is_label(&format!("{}-0", trace.pods[position].name));
+            let Some(mut job_set) = job_set_of(&gang, &pods).filter(|_| has_valid_names) else {
+                let message = format!("the gang \"{}\" can't give its name to a JobSet", super::short(&gang));
+                let error = InputError::new(&text.shown, None, "gang", message);
+                self.errors.push(error.expecting("up to 50 lower-case letters, digits and dashes"));
+                break;
+            };
+            put_into_queue(&mut job_set, &pods[0]);
+            job_sets.push((trace.pods[position].arrives, Arc::new(job_set)));
+        }
+        job_sets
     }
 }
 

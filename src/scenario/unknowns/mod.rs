@@ -17,11 +17,13 @@ pub(crate) fn of(plan: &Plan, warnings: &[Warning], kinds: &CustomKinds) -> Unkn
     let may_be_doubt = |warning: &&Warning| is_doubt(warning) || matches!(warning.concern, Concern::CustomKind(_));
     let (mut doubts, _) = without_covered(plan, warnings.iter().filter(may_be_doubt).cloned().collect(), kinds);
     doubts.retain(|warning| is_doubt(&warning));
+    let kueue = plan.timings.controllers.kueue.as_deref();
     let mut undecided = SortedSet::new();
     for doubt in &doubts {
         if let Concern::Undecided(name) = &doubt.concern {
             let named = plan.manifests().filter(|object| object.meta().name == **name);
-            let held_back = named.filter(|object| Undecided::of(object).is_some_and(Undecided::decides_start));
+            let held_back =
+                named.filter(|object| Undecided::in_cluster(object, kueue).is_some_and(Undecided::decides_start));
             undecided.extend(held_back.map(|object| object.key()));
         }
     }

@@ -68,12 +68,28 @@ impl InputOptions {
             return plain::load_losing(&source, sets, &self.losses, &kinds);
         };
         let is_cluster = self.cluster.as_deref() == Some(named);
+        if is_cluster {
+            self.refuse_nodes_beside_cluster()?;
+        }
         let may_be_dump = named != "-" && self.files.is_empty() && self.given().all(|option| option == "--lose");
         match (is_cluster || may_be_dump).then(|| self.import(named)) {
             Some(Ok(source)) => plain::load_losing(&source, &self.all_sets(sets), &self.losses, &kinds),
             Some(Err(errors)) if is_cluster => Err(errors),
             Some(Err(_)) | None => Input::without_compose(named, self.clone()).load(sets),
         }
+    }
+
+    /// Only the queues of a trace come without nodes.
+    fn refuse_nodes_beside_cluster(&self) -> Loads<()> {
+        let Some(option) = self.given().find(|option| ["--nodes", "--node-size"].contains(option)) else {
+            return Ok(());
+        };
+        Err(vec![InputError::new(
+            option,
+            None,
+            "",
+            "cannot be used with --cluster, which has its own nodes".to_owned(),
+        )])
     }
 
     fn kinds(&self) -> Loads<CustomKinds> {
@@ -124,6 +140,7 @@ impl InputOptions {
             return Ok(Content::Scenario(find(named)?, kinds));
         }
         if let Some(cluster) = &self.cluster {
+            self.refuse_nodes_beside_cluster()?;
             let source = self.import(cluster)?;
             if String::from_utf8_lossy(&source.text).contains(REDACTED) {
                 self.remark(
@@ -231,7 +248,10 @@ impl Input {
         let mut allowed = vec!["--lose"];
         if clustersim_scenario::names_trace(&source.file) {
             sets.splice(..0, trace::sets(&source.file, options.nodes, options.node_size.as_ref())?);
-            allowed.extend(["--nodes", "--node-size"]);
+            if let Some(cluster) = &options.cluster {
+                sets.insert(0, trace::queues(&source.file, cluster)?);
+            }
+            allowed.extend(["--nodes", "--node-size", "--cluster"]);
         }
         let loaded = if options.files.is_empty() {
             plain::load_losing(source, &sets, &options.losses, kinds)?

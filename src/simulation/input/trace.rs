@@ -1,5 +1,6 @@
-//! The nodes of a trace that is an input by itself.
+//! The nodes and the queues of a trace that is an input by itself.
 
+use clustersim_scenario::manifest_files::{self, ManifestFile};
 use clustersim_scenario::{InputError, names_trace};
 use serde_json::{Value, json};
 
@@ -14,6 +15,21 @@ pub fn sets(named: &str, nodes: Option<u64>, node_size: Option<&Value>) -> Resul
         return Err(vec![InputError::new(named, None, "", message).expecting("a file ending in .csv, .tsv or .swf")]);
     }
     Ok(sets)
+}
+
+/// `--cluster` as a value of `--set` for a trace: the manifests of its queues are its workload.
+pub fn queues(named: &str, cluster: &str) -> Result<String, Vec<InputError>> {
+    if !names_trace(named) {
+        let message = "here, --cluster is for a trace, and this is none".to_owned();
+        return Err(vec![InputError::new(named, None, "", message).expecting("a file ending in .csv, .tsv or .swf")]);
+    }
+    let files = manifest_files::read(cluster, true)?;
+    let has_namespace = |file: &&ManifestFile| {
+        file.objects().any(|it| it.get("kind").and_then(|kind| kind.as_str()) == Some("Namespace"))
+    };
+    let (first, others): (Vec<_>, Vec<_>) = files.iter().partition(has_namespace);
+    let entries = first.into_iter().chain(others).map(|file| json!({ "file": file.shown }));
+    Ok(format!("workload={}", Value::from_iter(entries)))
 }
 
 /// The amounts in the `capacity` of a node group, by the names of their resources.

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::address::{Address, Member};
 use super::calls::Calls;
 use super::hindrance::{Hindrance, Lack};
+use super::queueing::Queueing;
 use super::reasons::{Decision, Detail, PullError, Setback, StepRole};
 use super::scaling::Scaling;
 
@@ -396,6 +397,9 @@ pub enum What {
     Eased {
         since: Duration,
     },
+
+    /// A decision of Kueue about a job.
+    Queueing(Box<Queueing>),
 }
 
 /// The requests of one traffic client in whole seconds in which its rate was constant, and no
@@ -419,6 +423,10 @@ impl What {
 
     pub fn scaling(&self) -> Option<&Scaling> {
         if let What::Scaling(scaling) = self { Some(scaling) } else { None }
+    }
+
+    pub fn queueing(&self) -> Option<&Queueing> {
+        if let What::Queueing(queueing) = self { Some(queueing) } else { None }
     }
 
     /// The committed revision in which the observer saw this change of an object.
@@ -495,6 +503,7 @@ impl What {
             What::Nominated { .. } => "Nominated",
             What::Considered { .. } => "Considered",
             What::Scaling(scaling) => scaling.kind(),
+            What::Queueing(queueing) => queueing.kind(),
             What::LoadChanged { .. } => "LoadChanged",
             What::Calls(_) => "Calls",
         }
@@ -592,6 +601,7 @@ impl fmt::Display for What {
             What::Eased { .. } => f.write_str("answers in time again"),
             What::Considered { nodes, feasible, .. } => write!(f, "{feasible} of {nodes} nodes fit"),
             What::Scaling(scaling) => scaling.fmt(f),
+            What::Queueing(queueing) => queueing.fmt(f),
             What::LoadChanged { before_milli, rate_milli } => {
                 let [before, rate] = [before_milli, rate_milli].map(|milli| *milli as f64 / 1000.0);
                 write!(f, "{} from {before} to {rate} requests/s", if rate > before { "rose" } else { "fell" })

@@ -21,6 +21,7 @@ pub mod hindrance;
 pub mod history;
 pub mod load;
 pub mod object_event;
+pub mod queueing;
 pub mod raft;
 pub mod reasons;
 pub mod scaling;

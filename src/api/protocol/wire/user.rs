@@ -95,6 +95,8 @@ const CONTROLLER_ACCOUNTS: &[&str] = &[
     "service-controller",
     "statefulset-controller",
     "ttl-after-finished-controller",
+    "jobset-controller-manager",
+    "kueue-controller-manager",
 ];
 
 /// The account of a built-in controller. It is small, since each request has it.

@@ -2,12 +2,13 @@
 //! `docs/reference/policy-protocol.md` describes them for the policy's author.
 
 use clustersim_base::{Name, SortedMap};
+use clustersim_objects::gang::Gang;
 use clustersim_objects::{Labels, Taint, TaintEffect};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::pods::Amounts;
-use crate::trace::{ESTIMATE_ANNOTATION, GANG_ANNOTATION, GANG_SIZE_ANNOTATION, QUEUE_LABEL};
+use crate::trace::{ESTIMATE_ANNOTATION, QUEUE_LABEL};
 use crate::{NodeInfo, PodInfo};
 
 /// New fields and new types of events don't raise it.
@@ -105,7 +106,7 @@ pub struct PodDescription<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     queue: Option<&'a Name>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    gang: Option<&'a Name>,
+    gang: Option<Name>,
     #[serde(skip_serializing_if = "Option::is_none")]
     gang_size: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -115,14 +116,15 @@ pub struct PodDescription<'a> {
 impl PodDescription<'_> {
     pub fn of<'a>(name: &'a str, info: &'a PodInfo) -> PodDescription<'a> {
         let annotations = &info.pod().meta.annotations;
+        let gang = Gang::of(info.pod());
         PodDescription {
             pod: name,
             requests: Resources { amounts: &info.shape.requests, less: None, pods: 1 },
             priority: info.shape.priority,
             labels: info.labels(),
             queue: info.labels().get(QUEUE_LABEL),
-            gang: annotations.get(GANG_ANNOTATION),
-            gang_size: annotations.get(GANG_SIZE_ANNOTATION).and_then(|size| size.parse().ok()),
+            gang_size: gang.as_ref().map(|gang| gang.size).filter(|size| *size > 0),
+            gang: gang.map(|gang| gang.name),
             estimate: annotations.get(ESTIMATE_ANNOTATION).and_then(|seconds| seconds.parse().ok()),
         }
     }

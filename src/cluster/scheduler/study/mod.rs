@@ -14,7 +14,6 @@
 //! Not modelled: descheduling, pods that leave, memory in the measure of fragmentation (as in the
 //! study). In a [`timed`] study, pods leave.
 
-mod backlog;
 mod curve;
 mod go_random;
 mod order;

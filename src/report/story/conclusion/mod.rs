@@ -10,6 +10,7 @@ mod leaders;
 mod node;
 mod others;
 mod pod;
+mod queue;
 mod scaling;
 mod service;
 mod shortage;
@@ -29,6 +30,7 @@ use crate::deciding;
 use crate::origin::Source;
 
 pub use leaders::{leaderless, missed_because, outages};
+pub use queue::first_pod_of;
 pub use workload::never_ran;
 pub use world::World;
 
@@ -36,8 +38,9 @@ pub use world::World;
 /// those of [`outages`] at the same time.
 pub fn sentences(world: &World, topic: &Topic, outages: &[String]) -> Vec<String> {
     match topic {
-        Topic::Object(key) => of_object(world, key)
+        Topic::Object(key) => queue::conclusion(world, key)
             .into_iter()
+            .chain(of_object(world, key))
             .chain(scaling::conclusion(world, key))
             .chain(settings(world, key))
             .chain(outages.iter().cloned())

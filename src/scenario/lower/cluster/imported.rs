@@ -51,6 +51,7 @@ impl Lowering<'_> {
                 }
             }
         }
+        self.take_over_admissions(&mut objects);
         let nodes: Vec<&Node> = objects.iter().filter_map(|object| object.as_node()).collect();
         if !(1..=MAX_NODES).contains(&nodes.len()) {
             self.error("imported.objects", format!("there are {} Nodes", nodes.len()), |error| {

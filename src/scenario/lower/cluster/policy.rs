@@ -3,13 +3,16 @@
 
 use std::sync::Arc;
 
+use clustersim_base::words::count;
 use clustersim_base::{Name, Order};
+use clustersim_manifest::Concern;
 use clustersim_objects::Quantity;
 use clustersim_scheduler::plugins::PluginId;
 use clustersim_scheduler::policies::{
     self, Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Largest, MOST_GPUS, MOST_MODELS, PolicyMix, Prospect, WHOLE_GPU,
 };
-use clustersim_scheduler::trace::TracePods;
+use clustersim_scheduler::study::timed::Discipline;
+use clustersim_scheduler::trace::{TracePod, TracePods};
 use clustersim_scheduler::{POLICY_SCORES, Part, PlacementPolicy, demand_of_spec};
 
 use crate::file;
@@ -19,8 +22,20 @@ use crate::lower::{Lowering, at};
 /// requests.
 const MOST_EXPECTED: usize = 100_000;
 
-fn has_scores(policy: &file::Policy) -> bool {
-    !matches!(policy, file::Policy::Default | file::Policy::External)
+pub fn has_scores(policy: &file::Policy) -> bool {
+    !matches!(policy, file::Policy::Default | file::Policy::External) && policy.discipline().is_none()
+}
+
+impl file::Policy {
+    /// The order in which jobs start, if the policy is one.
+    pub(crate) fn discipline(&self) -> Option<Discipline> {
+        let all = [
+            (file::Policy::Fifo, Discipline::Fifo),
+            (file::Policy::ShortestFirst, Discipline::ShortestFirst),
+            (file::Policy::Easy, Discipline::Easy),
+        ];
+        all.into_iter().find(|(policy, _)| policy == self).map(|(_, discipline)| discipline)
+    }
 }
 
 impl Lowering<'_> {
@@ -69,6 +84,33 @@ impl Lowering<'_> {
         let largest = Largest { cpu: most("cpu", true), gpu: most(GPU_RESOURCE, false), memory: most("memory", false) };
         let pods = alone.map_or_else(|| self.demands(&models), |trace| trace.demands(&models, MOST_EXPECTED));
         Some(Arc::new(PlacementPolicy { parts, prospect: Prospect { pods, largest }, models }))
+    }
+
+    /// The order in which jobs start. `alone` has the pods if the scheduler runs alone.
+    pub fn discipline(&mut self, written: Option<&file::Policy>, alone: Option<&TracePods>) -> Option<Discipline> {
+        let discipline = written?.discipline()?;
+        let Some(trace) = alone else {
+            if self.errors.is_empty() {
+                let message = "this policy needs the scheduler alone".to_owned();
+                self.error("policy", message, |error| error.expecting("a \"trace\" with \"schedulerAlone\""));
+            }
+            return None;
+        };
+        let has_estimate = |pod: &&TracePod| pod.hints.as_ref().is_some_and(|hints| hints.estimate.is_some());
+        let without = trace.pods.len() - trace.pods.iter().filter(has_estimate).count();
+        let follows = match discipline {
+            Discipline::Fifo => return Some(discipline),
+            Discipline::ShortestFirst => "the policy knows their true durations",
+            Discipline::Easy => "they count as endless; trace.podColumns.estimate=duration gives them true estimates",
+        };
+        if without > 0 {
+            self.warn(
+                Concern::Other,
+                "policy",
+                format!("no estimate is given for {}: {follows}", count(without, "pod")),
+            );
+        }
+        Some(discipline)
     }
 
     fn demands(&self, models: &[Name]) -> Vec<Demand> {
@@ -128,7 +170,11 @@ impl Lowering<'_> {
             file::Policy::Fgd => "fgd",
             file::Policy::BinPacking => "bin-packing",
             file::Policy::WorstFit => "worst-fit",
-            file::Policy::Default | file::Policy::External => return Vec::new(),
+            file::Policy::Default
+            | file::Policy::Fifo
+            | file::Policy::ShortestFirst
+            | file::Policy::Easy
+            | file::Policy::External => return Vec::new(),
             file::Policy::Weights(weights) => return self.weighted(weights, plugins),
         };
         vec![(Part::Policy(policies::named(one).expect("a policy of the format has its code")), 1)]
@@ -173,8 +219,11 @@ mod tests {
         let schema = schemars::schema_for!(file::Policy).to_value();
         let written: Vec<&str> =
             schema["oneOf"].as_array().unwrap().iter().filter_map(|form| form["const"].as_str()).collect();
-        let known: Vec<&str> =
-            policies::POLICIES.iter().map(|policy| policy.name).chain(["default", "external"]).collect();
+        let known: Vec<&str> = policies::POLICIES
+            .iter()
+            .map(|policy| policy.name)
+            .chain(["default", "fifo", "shortest-first", "easy", "external"])
+            .collect();
         assert_eq!(written, known);
     }
 }

@@ -219,6 +219,9 @@ fn what(out: &mut Writer, what: &What) {
         What::Hindered { container, by } => out.number(70u8).text(container).hindrance(by),
         // The names in these facts are as fixed as those in saved records.
         What::Scaling(scaling) => out.number(80u8).text(&serde_json::to_string(scaling).expect("a fact has no maps")),
+        What::Queueing(queueing) => {
+            out.number(160u8).text(&serde_json::to_string(queueing).expect("a fact has no maps"))
+        }
         What::Decided { text } => out.number(33u8).text(text),
         What::Autoscaled { metric, current, target, replicas, wanted, limited_by } => {
             out.number(40u8).text(metric).text(current).text(target);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use clustersim_base::Name;
+use clustersim_objects::gang::Checkpoints;
 use clustersim_objects::{Key, Kind, Object, Stored};
 use clustersim_protocol::wire::{Address, Member, Replica, Server};
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,9 @@ pub struct Inventory {
     /// What was broken in the dump from which the run began.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub symptoms: Vec<Symptom>,
+    /// How the jobs of the trace save their work.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub checkpoints: Option<Checkpoints>,
 }
 
 impl Inventory {
@@ -59,6 +63,7 @@ impl Inventory {
             undecided: plan.unknowns.undecided.clone(),
             statuses,
             symptoms,
+            checkpoints: plan.trace.as_ref().and_then(|trace| trace.checkpoints),
         }
     }
 }

@@ -2,11 +2,13 @@
 //! pods request. The facts lack this, and their digests are released. So the observer keeps it
 //! beside them.
 
-use clustersim_base::{FactId, KubernetesVersion, Map, Name, ReleaseRule, Time};
+use clustersim_base::{Duration, FactId, KubernetesVersion, Map, Name, ReleaseRule, Time};
 use clustersim_controllers::deployment;
+use clustersim_objects::gang::Gang;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
 use clustersim_objects::{IntOrPercent, Key, Kind, LabelSelector, Labels, Object, Pod, Shared};
+use clustersim_scheduler::trace::RECORDED_WAIT_ANNOTATION;
 use serde::{Deserialize, Serialize};
 
 /// Each list is in order of time. All are empty in records up to 0.5.0, and in those of real runs.
@@ -27,6 +29,16 @@ pub struct Statuses {
     /// The requests of the pod that a fact creates. A pod without an entry has those of the
     /// previous pod.
     pub pod_requests: Vec<(FactId, PodRequests)>,
+    /// The job of the pod that a fact creates, if the pod says anything about it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pod_jobs: Vec<(FactId, PodJob)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PodJob {
+    pub gang: Option<Name>,
+    /// How long it waited in the cluster that its trace is from.
+    pub recorded_wait: Option<Duration>,
 }
 
 /// The resources that the scheduler reserves for a pod.
@@ -107,6 +119,14 @@ impl StatusLog {
             self.all.mirror_pods.push(pod.meta.uid.clone());
         }
         self.note_template(created, workload, PodRequests::of(pod), &pod.meta.labels);
+        let wait = pod.meta.annotation(RECORDED_WAIT_ANNOTATION).and_then(|seconds| seconds.parse().ok());
+        self.note_job(created, Gang::of(pod).map(|gang| gang.name), wait.map(Duration::from_secs_f64));
+    }
+
+    pub fn note_job(&mut self, created: FactId, gang: Option<Name>, recorded_wait: Option<Duration>) {
+        if gang.is_some() || recorded_wait.is_some() {
+            self.all.pod_jobs.push((created, PodJob { gang, recorded_wait }));
+        }
     }
 
     pub fn note_template(

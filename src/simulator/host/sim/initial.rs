@@ -123,7 +123,12 @@ impl Start<'_> {
 
     /// Creates the object of a manifest or a template, unless admission refuses it.
     fn admit(&mut self, object: &Object) -> Option<Object> {
-        let created = self.policies.mutated(object).and_then(|mutated| self.creator.create(&mutated).ok());
+        let mut object = object.clone();
+        // The pods of the start run already, so Kueue takes them as admitted.
+        if let Some(kueue) = self.plan.timings.apiserver.kueue.as_ref().filter(|_| object.kind() != Kind::Pod) {
+            kueue.mutate(&mut object);
+        }
+        let created = self.policies.mutated(&object).and_then(|mutated| self.creator.create(&mutated).ok());
         if created.is_none() {
             self.refused.insert(object.key());
         }

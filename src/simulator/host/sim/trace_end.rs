@@ -4,6 +4,7 @@ use clustersim_base::words::count;
 use clustersim_base::{Duration, Map, Set, Time};
 use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_scheduler::trace::TracePod;
 
 use crate::engine::plan::{Plan, When};
 use crate::engine::record::{Entry, UnfinishedStep};
@@ -38,6 +39,8 @@ pub struct TraceEnd {
     open: Set<Key>,
     /// Those without a duration.
     endless: Set<Key>,
+    /// The Jobs that their JobSets create again after a failure.
+    of_job_sets: Set<Key>,
     /// The Job of each pod.
     owners: Map<Key, Key>,
     seen_facts: usize,
@@ -52,12 +55,14 @@ impl TraceEnd {
     pub fn of(plan: &Plan) -> Option<TraceEnd> {
         let (trace, _) = plan.trace.as_ref().zip(plan.expected_length)?;
         let kind = if trace.resubmits { Kind::Job } else { Kind::Pod };
-        let key = |name: &str| Key::new(kind, "default", name);
+        let key = |pod: &TracePod| Key::new(kind, &trace.templates[pod.template as usize].meta().namespace, &pod.name);
+        let has_job_sets = plan.timings.controllers.kueue.is_some();
         let earliest = last_appointment(plan);
         let repairs = plan.faults.iter().filter_map(|fault| fault.until).filter(|at| *at < plan.start + plan.duration);
         Some(TraceEnd {
-            open: trace.pods.iter().map(|pod| key(&pod.name)).collect(),
-            endless: trace.pods.iter().filter(|pod| pod.lasts.is_none()).map(|pod| key(&pod.name)).collect(),
+            open: trace.pods.iter().map(key).collect(),
+            endless: trace.pods.iter().filter(|pod| pod.lasts.is_none()).map(key).collect(),
+            of_job_sets: trace.pods.iter().filter(|pod| has_job_sets && pod.gang().is_some()).map(key).collect(),
             owners: Map::default(),
             seen_facts: 0,
             earliest,
@@ -93,7 +98,7 @@ impl TraceEnd {
         }
         let has_ended = matches!(what, What::Removed { .. } | What::JobFinished { .. })
             || matches!(what, What::PodPhase { phase, .. } if phase.is_terminal());
-        has_ended.then(|| key.clone())
+        (has_ended && !self.of_job_sets.contains(key)).then(|| key.clone())
     }
 
     pub fn unfinished(&self, plan: &Plan) -> Option<UnfinishedStep> {

@@ -100,7 +100,8 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
             "the controller that sets them is not modelled",
         )
     } else {
-        let rule = Undecided::of(object).filter(|_| creates)?;
+        let rule = Undecided::in_cluster(object, run.experiment.plan.timings.controllers.kueue.as_deref())
+            .filter(|_| creates)?;
         (Risk::CustomController, format!("new pods of {name} {}", rule.predicate()), rule.gap())
     };
     Some(Finding::unknown(risk, key, summary, cause))

@@ -112,7 +112,9 @@ pub fn blame_crashes(Merging { run, runs, difference, found }: &mut Merging) {
 /// False if a harm only follows from what a what-if assumes, or is judged by other means.
 fn is_evidence(run: &ObservedRun, worse: &Worsening) -> bool {
     let Some(key) = worse.object else { return !is_planned_election(run, worse) };
-    if key.kind() == Kind::Pod {
+    if worse.kind == HarmKind::QueuedSeconds {
+        true
+    } else if key.kind() == Kind::Pod {
         ran_unmanaged(run, key) || run.written.contains(key)
     } else if key.kind().is_finite() {
         // Without a behaviour, it is unknown when a Job ends. One that is retried may still do so.

@@ -63,6 +63,7 @@ pub fn unexplained_changes(edit: &Edit) -> Vec<Finding> {
     let mut found = Vec::new();
     for key in edit.written.iter().filter(|key| key.kind().is_custom() && edit.object(key).is_some()) {
         if !is_read_by_karpenter(edit, key)
+            && !is_read_by_kueue(edit, key)
             && !fields::is_only_described(edit, key)
             && let Some(why) = unexplained(edit, key)
         {
@@ -77,6 +78,13 @@ pub fn unexplained_changes(edit: &Edit) -> Vec<Finding> {
 pub fn is_read_by_karpenter(edit: &Edit, key: &Key) -> bool {
     let is_lost_class = NodeClass::is_class(key.kind()) && edit.get(key).is_none();
     key.kind().is_read_by_karpenter() && edit.experiment.plan.has_karpenter() && !is_lost_class
+}
+
+/// The same for the simulated Kueue.
+fn is_read_by_kueue(edit: &Edit, key: &Key) -> bool {
+    edit.experiment.plan.timings.controllers.kueue.is_some()
+        && clustersim_kueue::setup::Setup::reads(key.kind())
+        && edit.object(key).is_some_and(|object| clustersim_kueue::setup::checks::unknown_fields(object).0.is_empty())
 }
 
 /// `None` if the row of its kind covers the change.

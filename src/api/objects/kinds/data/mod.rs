@@ -336,8 +336,8 @@ impl CustomKinds {
     }
 
     /// The kind of an object, built-in or custom. A custom kind without a definition gets
-    /// the plural that kubectl guesses, and namespaces unless it is one of Karpenter's. `None` if
-    /// the kind can't exist in any cluster.
+    /// the plural that kubectl guesses, and namespaces unless Karpenter or Kueue define it
+    /// without. `None` if the kind can't exist in any cluster.
     pub fn find(&mut self, api_version: &str, name: &str) -> Option<Kind> {
         if let Some(kind) = Kind::find(api_version, name) {
             return Some(kind);
@@ -358,7 +358,9 @@ impl CustomKinds {
         }
         let of_karpenter = KARPENTER_KINDS.iter().find(|it| (it.0, it.1) == (group, name));
         let plural = of_karpenter.map_or_else(|| guess_plural(name), |it| it.2.to_owned());
-        let is_namespaced = of_karpenter.is_none() && !optional_kinds::is_cluster_scoped(api_version, name);
+        let is_kueues = group == "kueue.x-k8s.io" && !["LocalQueue", "Workload"].contains(&name);
+        let is_namespaced =
+            of_karpenter.is_none() && !is_kueues && !optional_kinds::is_cluster_scoped(api_version, name);
         let kind = DataKind::custom(group, name, &plural, is_namespaced).map(Kind::Data)?;
         self.known.insert(key, kind);
         Some(kind)

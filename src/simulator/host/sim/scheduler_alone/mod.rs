@@ -1,15 +1,17 @@
 //! Simulates a trace with the scheduler alone (`scheduler/study/timed.rs`). No actor runs. `pods`
-//! and `nodes` record the facts that the observer would record in a whole cluster.
+//! and `nodes` record the facts that the observer would record in a whole cluster, and `queues`
+//! those of Kueue.
 
 mod nodes;
 mod pods;
+mod queues;
 
 use std::sync::Arc;
 
 use clustersim_apiserver::Creator;
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Set, Time};
-use clustersim_objects::{Key, Object};
+use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Outbox, Replica};
 use clustersim_scheduler::study::timed::{FixedDelays, Timed};
@@ -21,7 +23,7 @@ use crate::engine::record::statuses::PodRequests;
 use crate::engine::record::{Record, Sample, whole_gpus};
 use crate::engine::run::cluster::samples;
 
-/// An external policy may leave pods waiting beside idle nodes for this long (our choice).
+/// An external policy or Kueue may leave pods waiting beside idle nodes for this long (our choice).
 const PATIENCE: Duration = Duration::from_secs(7 * 86_400);
 /// A run without a duration has about this many samples, and at most twice as many.
 const SAMPLES: u64 = 600;
@@ -32,6 +34,10 @@ struct Alone<'p> {
     /// Only numbers the facts.
     out: Outbox,
     timed: Timed<'p>,
+    queues: Option<Box<queues::Queues<'p>>>,
+    /// The time of the last event, and of the last one that has brought the trace further.
+    now: Time,
+    progressed: Time,
     trace: &'p TracePods,
     templates: &'p [Arc<Object>],
     /// The requests of each template.
@@ -79,7 +85,9 @@ pub fn simulate(mut plan: Plan, delays: FixedDelays, progress: &mut dyn FnMut(Pr
 fn admitted(trace: &TracePods, plan: &Plan) -> Vec<Arc<Object>> {
     let mut creator = Creator::new(plan.timings.apiserver.clone(), plan.start, Seed(plan.seed).stream("names"));
     let create = |object: &Arc<Object>| Arc::new(creator.create(object).expect("a trace has valid objects"));
-    Vec::from_iter(trace.classes.iter().chain(&trace.templates).map(create)).split_off(trace.classes.len())
+    let namespaces = plan.workload.iter().filter(|object| object.kind() == Kind::Namespace);
+    let mut all = Vec::from_iter(namespaces.chain(&trace.classes).chain(&trace.templates).map(create));
+    all.split_off(all.len() - trace.templates.len())
 }
 
 impl<'p> Alone<'p> {
@@ -95,10 +103,18 @@ impl<'p> Alone<'p> {
         }
         run.engine.recorder.reserve_facts(8 * trace.pods.len() + 2 * plan.nodes.len());
         let of_length = Duration::from_secs(plan.expected_length.map_or(0, |length| length.as_secs() / SAMPLES));
+        let mut timed = Timed::new(&nodes.objects, trace, templates, &plan.timings.scheduler, delays, ties);
+        let kueue = plan.timings.controllers.kueue.as_ref();
+        if kueue.is_some() {
+            timed.hold_arrivals();
+        }
         Alone {
             run,
             out: Outbox::new(),
-            timed: Timed::new(&nodes.objects, trace, templates, &plan.timings.scheduler, delays, ties),
+            timed,
+            queues: kueue.map(|kueue| Box::new(queues::Queues::new(kueue, trace, templates, &nodes.objects))),
+            now: plan.start,
+            progressed: plan.start,
             trace,
             templates,
             requests: templates.iter().filter_map(|template| template.as_pod()).map(PodRequests::of).collect(),
@@ -122,9 +138,10 @@ impl<'p> Alone<'p> {
         let end = loop {
             let fault = self.nodes.next_fault();
             let happening = self.timed.next_happening();
-            let now = fault.min(happening).min(self.timed.next_turn());
+            let of_queues = self.queues.as_ref().map_or(Time::NEVER, |queues| queues.next_turn(self.now));
+            let now = fault.min(happening).min(of_queues).min(self.timed.next_turn());
             let last_fact = self.run.engine.recorder.facts().last().map_or(Time::ZERO, |entry| entry.at);
-            let is_stuck = fault.min(happening) == Time::NEVER && now > last_fact + PATIENCE;
+            let is_stuck = fault.min(happening) == Time::NEVER && now > self.progressed + PATIENCE;
             let is_done = self.run.plan.expected_length.is_some() && (self.open == 0 || is_stuck);
             if is_done && now > appointment && appointment <= limit {
                 let end = last_fact.max(appointment);
@@ -134,10 +151,16 @@ impl<'p> Alone<'p> {
                 break limit;
             }
             self.sample_before(now, progress);
+            self.now = now;
             if now == fault {
+                self.progressed = now;
                 self.change_power(now);
             } else if now == happening {
                 self.happen(now);
+            } else if now == of_queues {
+                self.take_turn_of_queues(now);
+            } else if self.run.plan.external_policy.is_none() {
+                self.timed.take_turn(now);
             } else {
                 self.run.engine.actors.policy().lend(Replica(1), |peer| self.timed.consult(now, peer));
                 if self.run.engine.actors.policy().has_failed() {

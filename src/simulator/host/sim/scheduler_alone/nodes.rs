@@ -108,6 +108,9 @@ impl Alone<'_> {
 
     fn set_node(&mut self, now: Time, slot: Slot, node: Arc<Object>, cause: Cause) {
         let cause = self.store_node(now, node.clone(), cause);
+        if let Some(queues) = &mut self.queues {
+            queues.set_node(slot, &node);
+        }
         for pod in self.timed.set_node(now, slot, &node) {
             self.pods[pod].cause = cause;
         }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use clustersim_apiserver::Creator;
-use clustersim_base::{Cause, Name, Time};
+use clustersim_base::{Cause, Name, Revision, Time};
 use clustersim_objects::{Condition, Object, Phase, Stored};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_scheduler::Slot;
@@ -41,6 +41,12 @@ impl Alone<'_> {
     pub(super) fn happen(&mut self, now: Time) {
         let Some((pod, happening)) = self.timed.happen(now) else { return };
         self.events += 1;
+        if let Some(queues) = &mut self.queues {
+            queues.observe(now, pod, &happening, &self.timed);
+        }
+        if !matches!(happening, Happening::Unschedulable(_)) {
+            self.progressed = now;
+        }
         if pod == self.pods.len() {
             self.pods.push(PodLife::default());
         }
@@ -84,6 +90,9 @@ impl Alone<'_> {
                 let statuses = &mut self.run.engine.actors.observer.statuses;
                 let id = cause.as_fact().expect("the cause is a new fact");
                 statuses.note_template(id, None, self.requests[template], &spec_and_labels.meta.labels);
+                if let Some(hints) = &self.trace.pods[pod].hints {
+                    statuses.note_job(id, hints.gang.as_ref().map(|gang| gang.name.clone()), hints.wait);
+                }
                 self.pods[pod] = PodLife { created: now, uid: self.created, ..PodLife::default() };
                 (Stage::Created, cause)
             }
@@ -115,8 +124,11 @@ impl Alone<'_> {
                 let victims = vec![self.timed.key(pod).clone()];
                 self.pods[pod].cause =
                     self.fact(now, preemptor, What::Nominated { node: self.node_name(slot), victims });
-                let grace_seconds = self.run.plan.scheduler_alone.unwrap_or_default().stop.as_secs();
-                (self.pods[pod].stage.clone(), self.fact(now, pod, What::DeletionMarked { revision, grace_seconds }))
+                (self.pods[pod].stage.clone(), self.mark_for_deletion(now, pod, revision))
+            }
+            Happening::Stopping(because_of) => {
+                self.pods[pod].cause = self.pods[because_of].cause;
+                (self.pods[pod].stage.clone(), self.mark_for_deletion(now, pod, revision))
             }
             Happening::Removed => {
                 self.count_requests(pod, -1);
@@ -127,7 +139,12 @@ impl Alone<'_> {
         stage
     }
 
-    fn fact(&mut self, now: Time, pod: usize, what: What) -> Cause {
+    fn mark_for_deletion(&mut self, now: Time, pod: usize, revision: Revision) -> Cause {
+        let grace_seconds = self.run.plan.scheduler_alone.unwrap_or_default().stop.as_secs();
+        self.fact(now, pod, What::DeletionMarked { revision, grace_seconds })
+    }
+
+    pub(super) fn fact(&mut self, now: Time, pod: usize, what: What) -> Cause {
         self.record(now, self.pods[pod].cause, Subject::Object(self.timed.key(pod).clone()), what)
     }
 

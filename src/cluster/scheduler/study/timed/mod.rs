@@ -1,10 +1,14 @@
 //! The scheduler alone, with time: pods arrive, wait for room, run and leave. All plugins of the
 //! scheduler profile decide. Fixed delays stand for the control plane and the kubelets.
 //!
-//! A pod that fits nowhere is tried again when a node gets room for it: the highest priority first,
-//! and then the longest wait. That is enough because the pods of a trace have no constraints about
-//! each other, and never preempt. There is no back-off and no limit on the rate of bindings. With
-//! an external policy, that program decides instead, after all happenings of an instant.
+//! There is no back-off and no limit on the rate of bindings. An external policy, a
+//! [`Discipline`], and any policy of a trace with gangs decide after all happenings of an instant.
+
+mod backlog;
+mod disciplines;
+mod gangs;
+mod placing;
+mod room;
 
 use std::sync::Arc;
 
@@ -12,10 +16,15 @@ use clustersim_base::queue::Queue;
 use clustersim_base::{Duration, Map, Name, Stream, Time, stable_hash};
 use clustersim_objects::{Key, Object};
 
-use super::backlog::Backlog;
+use backlog::Backlog;
+pub use disciplines::Discipline;
+use disciplines::JobQueue;
+use room::{Needs, Resources, Room};
+use smallvec::SmallVec;
+
 use crate::external::{Dialogue, EndReason, Order, Peer, Workbench};
 use crate::trace::TracePods;
-use crate::{Config, Decision, PodInfo, Profiles, Sampling, Slot, Snapshot, decide};
+use crate::{Config, PodInfo, Profiles, Sampling, Slot, Snapshot};
 
 /// The times that the rest of the cluster takes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -46,16 +55,51 @@ pub enum Happening {
     Ended,
     /// The pod begins to stop, to make room for the pod with this number.
     Preempted(usize, Slot),
+    /// The pod begins to stop, because of what has happened to the pod with this number.
+    Stopping(usize),
     /// The pod is gone before its work is done.
     Removed,
+}
+
+/// The numbers of a job's pods.
+pub type Members = SmallVec<usize, 1>;
+
+/// Tells apart the jobs that may fit on different nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Line {
+    Template(usize),
+    Pod(usize),
+    /// The hash of the templates of its pods.
+    Gang(u64),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// It waits for the other pods of its gang, or for its admission.
+    Held,
+    Waiting,
+    Starting,
+    Running,
+    Stopping,
+    /// It is removed at this instant.
+    Lost,
+    Done,
 }
 
 /// A pod that has arrived.
 struct Arrival {
     key: Key,
+    stage: Stage,
+    template: usize,
     slot: Option<Slot>,
     /// Each interruption raises this, which cancels the happenings that were planned before.
     attempt: u32,
+    /// The number of all arrivals before its latest one.
+    number: u64,
+    started: Time,
+    /// The work that its checkpoints have saved, and whether its next start is a restart.
+    saved: Duration,
+    has_run: bool,
 }
 
 #[derive(Default)]
@@ -68,9 +112,18 @@ struct Planned {
 /// A study in progress. A pod's number is its position in the trace.
 pub struct Timed<'p> {
     trace: &'p TracePods,
-    /// The templates of the trace after admission, and their properties.
-    templates: &'p [Arc<Object>],
+    /// By template: those of the trace after admission, and the added ones.
     infos: Vec<PodInfo>,
+    needs: Vec<Needs>,
+    /// See [`TracePods::gangs`].
+    gangs: Vec<Option<Arc<[usize]>>>,
+    /// By slot, while they are Ready.
+    nodes: Vec<Arc<Object>>,
+    /// In the order in which they became Ready.
+    ready_nodes: Vec<Slot>,
+    room: Room,
+    /// The resource of GPUs. Empty if a profile may ignore it.
+    counted_gpus: &'p str,
     delays: FixedDelays,
     snapshot: Snapshot,
     profiles: Profiles,
@@ -84,8 +137,15 @@ pub struct Timed<'p> {
     /// The numbers of the first `indexed` pods.
     numbers: Map<Key, usize>,
     indexed: usize,
+    arrived: u64,
     backlog: Backlog,
+    job_queue: Option<JobQueue>,
     dialogue: Option<Dialogue>,
+    holds_arrivals: bool,
+    decides_in_turns: bool,
+    /// For the next turn: the nodes that have got room, and the jobs that begin to wait.
+    freed: Vec<Slot>,
+    offered: Vec<Members>,
 }
 
 impl<'p> Timed<'p> {
@@ -93,16 +153,29 @@ impl<'p> Timed<'p> {
     pub fn new(
         nodes: &[Arc<Object>],
         trace: &'p TracePods,
-        templates: &'p [Arc<Object>],
+        templates: &[Arc<Object>],
         config: &Config,
         delays: FixedDelays,
         ties: Stream,
     ) -> Timed<'p> {
-        let mut snapshot = Snapshot::from_objects(nodes, &[], &[]);
-        Timed {
+        let snapshot = Snapshot::from_objects(nodes, &[], &[]);
+        let may_ignore_gpus = config.profiles.iter().any(|it| it.arguments.ignored_resources != Default::default());
+        let counted_gpus = if may_ignore_gpus { "" } else { &trace.gpu_resource };
+        let mut room = Room::default();
+        for slot in (0..nodes.len() as u32).map(Slot) {
+            room.add_node(snapshot.nodes().info(slot), counted_gpus);
+        }
+        let gangs = trace.gangs();
+        let mut timed = Timed {
             trace,
-            templates,
-            infos: templates.iter().map(|template| snapshot.pod_info(template)).collect(),
+            infos: Vec::new(),
+            needs: Vec::new(),
+            decides_in_turns: !gangs.is_empty() || config.discipline.is_some(),
+            gangs,
+            nodes: nodes.to_vec(),
+            ready_nodes: snapshot.nodes().infos().iter().map(|node| node.slot).collect(),
+            room,
+            counted_gpus,
             delays,
             dialogue: config.external.map(|start| Dialogue::new(start, start.at, &snapshot)),
             snapshot,
@@ -116,8 +189,22 @@ impl<'p> Timed<'p> {
             arrivals: Vec::with_capacity(trace.pods.len()),
             numbers: Map::default(),
             indexed: 0,
-            backlog: Backlog::new(&config.profiles),
+            arrived: 0,
+            backlog: Backlog::default(),
+            job_queue: config.discipline.map(JobQueue::new),
+            holds_arrivals: false,
+            freed: Vec::new(),
+            offered: Vec::new(),
+        };
+        for template in templates {
+            timed.add_template(template.clone());
         }
+        timed
+    }
+
+    /// The template of a pod that has arrived, with the changes of its admission.
+    pub fn template(&self, pod: usize) -> &Object {
+        &self.infos[self.arrivals[pod].template].object
     }
 
     /// The key of a pod that has arrived.
@@ -139,10 +226,12 @@ impl<'p> Timed<'p> {
         self.queue.next_time().unwrap_or(Time::NEVER).min(self.next_arrival())
     }
 
-    /// When the external policy gets its next turn.
+    /// When the policy gets its next turn: [`Timed::consult`] for an external one, and else
+    /// [`Timed::take_turn`].
     pub fn next_turn(&self) -> Time {
         match &self.dialogue {
-            None => Time::NEVER,
+            None if self.freed.is_empty() && self.offered.is_empty() => Time::NEVER,
+            None => self.now,
             Some(dialogue) if dialogue.is_due(self.now) => self.now,
             Some(dialogue) => dialogue.deadline(),
         }
@@ -153,8 +242,19 @@ impl<'p> Timed<'p> {
     pub fn happen(&mut self, now: Time) -> Option<(usize, Happening)> {
         self.now = now;
         let (pod, happening) = if self.next_arrival() == now {
-            let key = Key::pod("default", &self.trace.pods[self.arrivals.len()].name);
-            self.arrivals.push(Arrival { key, slot: None, attempt: 0 });
+            let row = &self.trace.pods[self.arrivals.len()];
+            let template = row.template as usize;
+            self.arrivals.push(Arrival {
+                key: Key::pod(self.infos[template].namespace(), &row.name),
+                stage: Stage::Held,
+                template,
+                slot: None,
+                attempt: 0,
+                number: 0,
+                started: now,
+                saved: Duration::ZERO,
+                has_run: false,
+            });
             (self.arrivals.len() - 1, Happening::Arrived)
         } else {
             let (_, Planned { pod, attempt, happening }) = self.queue.pop()?;
@@ -165,16 +265,19 @@ impl<'p> Timed<'p> {
         };
         match happening {
             Happening::Arrived => self.arrive(pod),
-            Happening::Ended => self.leave(pod, EndReason::Succeeded),
-            Happening::Removed => {
-                self.leave(pod, EndReason::Deleted);
-                if self.trace.resubmits {
-                    self.plan(Duration::ZERO, pod, Happening::Arrived);
-                }
+            Happening::Started => {
+                self.arrivals[pod].stage = Stage::Running;
+                self.arrivals[pod].started = now;
             }
+            Happening::Ended => self.leave(pod, Stage::Done, EndReason::Succeeded),
+            Happening::Removed if self.trace.resubmits => {
+                self.leave(pod, Stage::Lost, EndReason::Deleted);
+                self.plan(Duration::ZERO, pod, Happening::Arrived);
+            }
+            Happening::Removed => self.leave(pod, Stage::Done, EndReason::Deleted),
             // A user's filter may want another pod on the node.
-            Happening::Bound(slot) if self.has_extensions => self.retry(slot),
-            Happening::Unschedulable(_) | Happening::Bound(_) | Happening::Started | Happening::Preempted(..) => {}
+            Happening::Bound(slot) if self.has_extensions => self.note_room(slot),
+            Happening::Unschedulable(_) | Happening::Bound(_) | Happening::Preempted(..) | Happening::Stopping(_) => {}
         }
         Some((pod, happening))
     }
@@ -193,16 +296,19 @@ impl<'p> Timed<'p> {
                 Order::Preempt { victim, preemptor, .. } => {
                     let [victim, preemptor] = [victim, preemptor].map(|pod| self.number_of(&pod.key));
                     let slot = self.arrivals[victim].slot.expect("a victim has a node");
-                    self.arrivals[victim].attempt += 1;
-                    self.plan(Duration::ZERO, victim, Happening::Preempted(preemptor, slot));
-                    self.plan(self.delays.stop, victim, Happening::Removed);
+                    if self.interrupt(victim) {
+                        self.plan(Duration::ZERO, victim, Happening::Preempted(preemptor, slot));
+                        self.plan(self.delays.stop, victim, Happening::Removed);
+                        self.stop(now, victim);
+                    }
                 }
             }
         }
         Ok(())
     }
 
-    /// Replaces a node. If it is not Ready, it loses its pods, whose numbers are returned.
+    /// Replaces a node. If it is not Ready, its pods and their gangs are lost. Returns the numbers
+    /// of these pods.
     pub fn set_node(&mut self, now: Time, slot: Slot, node: &Arc<Object>) -> Vec<usize> {
         self.now = now;
         self.snapshot.set(node);
@@ -210,23 +316,13 @@ impl<'p> Timed<'p> {
         if let Some(dialogue) = &mut self.dialogue {
             dialogue.node_changed(&node.name, &self.snapshot);
         }
+        self.ready_nodes.retain(|other| *other != slot);
         if node.node().is_ready() {
-            self.retry(slot);
+            self.ready_nodes.push(slot);
+            self.note_room(slot);
             return Vec::new();
         }
-        let mut lost = Vec::new();
-        for info in node.pods.clone() {
-            let pod = self.number_of(&info.key);
-            self.arrivals[pod].attempt += 1;
-            self.plan(Duration::ZERO, pod, Happening::Removed);
-            lost.push(pod);
-        }
-        lost
-    }
-
-    /// The scheduler's message if a waiting pod fits on no node.
-    pub fn obstacle(&mut self, pod: usize) -> Option<Name> {
-        if self.arrivals[pod].slot.is_some() { None } else { self.choose(&self.info(pod)).err() }
+        self.pods_on(slot).into_iter().flat_map(|pod| self.lose(pod)).collect()
     }
 
     /// Most runs never ask, so the index is only built on demand.
@@ -248,74 +344,56 @@ impl<'p> Timed<'p> {
     /// The object is the template, unless a user's code may read the pod's annotations.
     fn info(&self, pod: usize) -> PodInfo {
         let row = &self.trace.pods[pod];
-        let template = &self.infos[row.template as usize];
+        let template = &self.infos[self.arrivals[pod].template];
         let needs_object = row.hints.is_some() && (self.has_extensions || self.dialogue.is_some());
-        let object = if needs_object { Arc::new(row.object(self.templates)) } else { template.object.clone() };
+        let object = if needs_object { Arc::new(row.object_like(&template.object)) } else { template.object.clone() };
         let key = self.arrivals[pod].key.clone();
         PodInfo { hash: stable_hash(&key), key, object, shape: template.shape.clone() }
     }
 
     fn arrive(&mut self, pod: usize) {
-        let info = self.info(pod);
-        if let Some(dialogue) = &mut self.dialogue
-            && self.profiles.profile_for(info.spec()).is_some()
-        {
-            return dialogue.pod_pending(self.now, &info, &self.snapshot);
+        self.arrived += 1;
+        self.arrivals[pod].number = self.arrived;
+        self.arrivals[pod].stage = Stage::Held;
+        if self.holds_arrivals {
+            return;
         }
-        let template = self.trace.pods[pod].template as usize;
-        // A user's filter may tell the pods of one template apart.
-        let line = if self.has_extensions { pod } else { template };
-        let Some(why) = self.backlog.obstacle(line).cloned().or_else(|| self.schedule(pod, info).err()) else { return };
-        self.backlog.push(line, pod, &self.infos[template].shape, &why);
-        self.plan(Duration::ZERO, pod, Happening::Unschedulable(why));
+        // An external policy keeps gangs together itself, or not at all.
+        if self.dialogue.is_some() {
+            self.offer(Members::from_iter([pod]));
+        } else if self.is_held(pod) {
+            self.offer(self.members_in(pod, Stage::Held));
+        }
     }
 
-    fn leave(&mut self, pod: usize, reason: EndReason) {
-        let Arrival { key, slot, .. } = &mut self.arrivals[pod];
-        let slot = slot.take().expect("a pod that leaves has a node");
-        self.snapshot.remove_pod(key);
+    fn leave(&mut self, pod: usize, next: Stage, reason: EndReason) {
+        let arrival = &mut self.arrivals[pod];
+        arrival.stage = next;
+        let slot = arrival.slot.take().expect("a pod that leaves has a node");
+        self.snapshot.remove_pod(&arrival.key);
+        self.room.add(slot, &self.needs[arrival.template].resources, 1);
         if let Some(dialogue) = &mut self.dialogue {
-            dialogue.pod_ended(self.now, key, reason, &self.snapshot);
+            dialogue.pod_ended(self.now, &arrival.key, reason, &self.snapshot);
         }
-        self.retry(slot);
-    }
-
-    /// Tries the waiting pods for which this node has room.
-    fn retry(&mut self, slot: Slot) {
-        let mut after = None;
-        while let Some((rank, pod)) = self.backlog.next_fitting(after, self.snapshot.nodes().info(slot)) {
-            after = Some(rank);
-            if self.schedule(pod, self.info(pod)).is_ok() {
-                self.backlog.remove(rank);
-            }
+        if let Some(queue) = &mut self.job_queue {
+            queue.pod_left(pod);
         }
+        self.note_room(slot);
     }
 
-    /// Runs one scheduling cycle. The error is the scheduler's message.
-    fn choose(&mut self, info: &PodInfo) -> Result<Slot, Name> {
-        let profile =
-            self.profiles.profile_for(info.spec()).ok_or_else(|| Name::new("no scheduler profile has its name"))?;
-        self.sampling.percentage = profile.percentage_of_nodes_to_score().unwrap_or(self.percentage);
-        match decide(profile, info, &self.snapshot, &mut self.sampling, &mut self.ties) {
-            Decision::Node(slot) => Ok(slot),
-            Decision::Unschedulable(failure) => Err(failure.message.detailed),
-        }
-    }
-
-    fn schedule(&mut self, pod: usize, info: PodInfo) -> Result<(), Name> {
-        let slot = self.choose(&info)?;
-        let node = self.snapshot.nodes().info(slot).name.clone();
-        self.snapshot.place(info, &node);
-        self.start(pod, slot);
-        Ok(())
-    }
-
+    /// Starts a pod that the snapshot counts on this node.
     fn start(&mut self, pod: usize, slot: Slot) {
-        self.arrivals[pod].slot = Some(slot);
+        let arrival = &mut self.arrivals[pod];
+        arrival.stage = Stage::Starting;
+        arrival.slot = Some(slot);
+        self.room.add(slot, &self.needs[arrival.template].resources, -1);
+        let checkpoints = self.trace.checkpoints.unwrap_or_default();
+        let time_for = |work: Duration| checkpoints.time_for(work.saturating_sub(arrival.saved), arrival.has_run);
+        let lasts = self.trace.pods[pod].lasts.map(time_for);
         let FixedDelays { bind, start, stop } = self.delays;
         self.plan(bind, pod, Happening::Bound(slot));
         self.plan(bind + start, pod, Happening::Started);
-        if let Some(lasts) = self.trace.pods[pod].lasts {
+        if let Some(lasts) = lasts {
             self.plan(bind + start + lasts + stop, pod, Happening::Ended);
         }
     }
