@@ -55,7 +55,7 @@ def complete_jobs() -> list[list[dict]]:
     jobs: dict[tuple, list[dict]] = {}
     for name, pod in waiting.items():
         jobs.setdefault(("gang", pod["gang"]) if "gang" in pod else ("pod", name), []).append(pod)
-    # A pod that has lost its node begins again without the rest of its gang.
+    # A gang that begins again lacks the pods that have done their work.
     ready = [job for job in jobs.values() if len(job) >= job[0].get("gangSize", 1) or job[0]["gang"] in started_gangs]
     return sorted(ready, key=lambda job: -job[0]["priority"])
 

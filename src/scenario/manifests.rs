@@ -268,7 +268,7 @@ impl Reader<'_> {
         }
         if let Some(rule) = Undecided::of(&object) {
             let name = object.meta().name.to_string();
-            let message = format!("the pods of {name} {}, and {}", rule.predicate(), rule.gap());
+            let message = rule.sentence(&name);
             self.warn(Concern::Undecided(name), (node, path), &Path::new("spec"), message);
         }
         let spec_path = kind.template_path().map_or_else(|| "spec".to_owned(), |path| format!("{path}.spec"));

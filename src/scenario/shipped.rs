@@ -38,6 +38,7 @@ shipped! {
         "runtime-hang": "a node's container runtime hangs for five minutes: what still works, and when it is noticed",
         "random-failures": "a small cluster for a week, with random failures",
         "year-of-failures": "a year at published failure rates: the availability of one replica, and of three",
+        "gpu-training": "a month of training on 2,048 GPUs: the goodput with checkpoints and spare nodes",
     }
     "Rollouts and pods" {
         "rolling-update": "a new image is rolled out under traffic, without an outage",

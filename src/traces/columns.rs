@@ -153,7 +153,10 @@ impl CsvTable<'_> {
             let name = short(self.name(position));
             match nearest(
                 &name,
-                absent.iter().copied().filter(|meant| !meant.is_empty() && plain(meant) != plain(&name)),
+                absent
+                    .iter()
+                    .copied()
+                    .filter(|meant| !meant.is_empty() && plain(meant) != plain(&name) && plain(&name) != "state"),
             ) {
                 Some(meant) => {
                     self.warn(

@@ -13,12 +13,14 @@ pub struct Format {
     pub columns: &'static [(Field, &'static str)],
     /// Whether rows may be steps or jobs that never started, and G means Gi.
     pub is_slurm: bool,
+    /// Whether the GPUs of a row are the sum of the shares of its pods.
+    pub shares_gpus: bool,
 }
 
-const PLAIN: Format = Format { name: "", signs: &[], columns: &[], is_slurm: false };
+const PLAIN: Format = Format { name: "", signs: &[], columns: &[], is_slurm: false, shares_gpus: false };
 
 /// The first format that fits counts. `docs/reference/traces.md` names their sources.
-const FORMATS: [Format; 8] = [
+const FORMATS: [Format; 9] = [
     Format {
         name: "an export of Slurm",
         signs: &["JobID JobIDRaw", "AllocTRES ReqTRES NCPUS AllocCPUS ReqCPUS NNodes AllocNodes"],
@@ -69,6 +71,13 @@ const FORMATS: [Format; 8] = [
             (Gpus, "plan_gpu (percent)"),
             (Workers, "inst_num"),
         ],
+        ..PLAIN
+    },
+    Format {
+        name: "Alibaba's trace of 2020, as its simulator has it",
+        signs: &["num_pod", "num_cpu", "num_gpu", "gpu_type"],
+        columns: &[(Nodes, "num_pod")],
+        shares_gpus: true,
         ..PLAIN
     },
 ];

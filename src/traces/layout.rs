@@ -27,7 +27,7 @@ const ESTIMATE: &str =
     "estimate estimatedduration estimatedruntime estduration estruntime timelimit walltime requestedtime";
 const QUEUE: &str = "queuename partition team tenant account project";
 const NODES: &str = "nnodes nodenum numnodes nodecount allocnodes reqnodes";
-const WORKERS: &str = "workernum numworkers instnum";
+const WORKERS: &str = "workernum numworkers instnum numinst";
 const WAIT: &str = "wait waittime queuetime queuewait";
 
 /// The most pods or GPUs of one row.
@@ -169,10 +169,15 @@ impl Layout {
         let mut count =
             |field| self.get(field).filter(|it| !is_missing(cells.text(*it))).map(|it| cells.whole(it, MOST_OF_ROW));
         let workers = count(Field::Workers);
+        let shares_gpus = self.format.is_some_and(|format| format.shares_gpus);
         let pods = workers.or(count(Field::Nodes)).or(tres.nodes).unwrap_or(1).clamp(1, MOST_OF_ROW);
         let cpu = tres.cpu.or_else(|| self.amount(cells, Field::Cpu, Dimension::Cpu)).unwrap_or(0);
         let memory = tres.memory.or_else(|| self.memory(cells, pods, cpu)).unwrap_or(0);
-        let (gpus, gpu_milli) = if tres.gpus > 0 { (tres.gpus as usize, WHOLE_GPU) } else { self.gpus(cells) };
+        let (gpus, gpu_milli) = match tres.gpus {
+            0 if shares_gpus => self.shared_gpus(cells, pods),
+            0 => self.gpus(cells),
+            gpus => (gpus as usize, WHOLE_GPU),
+        };
         let shape = Shape {
             cpu,
             memory,
@@ -226,6 +231,16 @@ impl Layout {
             (None, _) => (cells.whole(column, MOST_OF_ROW), WHOLE_GPU),
         };
         if count == 0 || milli == 0 { (0, 0) } else { (count as usize, milli) }
+    }
+
+    /// The same for a total that gives each pod an equal share, which may be a part of a GPU.
+    fn shared_gpus(&self, cells: &mut Cells, pods: i64) -> (usize, i64) {
+        let Some(total) = values::decimal(cells.text(self.get(Field::Gpus))) else { return self.gpus(cells) };
+        match (total * WHOLE_GPU as f64 / pods as f64).round() as i64 {
+            ..=0 => (0, 0),
+            share @ ..WHOLE_GPU => (pods as usize, share),
+            each => (((each as u64).div_ceil(1000) as i64).saturating_mul(pods).min(MOST_OF_ROW) as usize, WHOLE_GPU),
+        }
     }
 
     pub fn times(&self, cells: &mut Cells, has_dates: &mut Option<bool>, odd: &mut OddTimes) -> Times {

@@ -57,7 +57,9 @@ def draw_queue(chance: Random, resources: list[str], flavors: list[str], cohorts
     }
     if preemption["reclaimWithinCohort"] != "Never" and chance.random() < 0.3:
         preemption["borrowWithinCohort"] = {"policy": "LowerPriority"}
-    fungibility = {name: chance.choice(["MayStopSearch", "TryNextFlavor"]) for name in ["whenCanBorrow", "whenCanPreempt"]}
+    fungibility = {
+        name: chance.choice(["MayStopSearch", "TryNextFlavor"]) for name in ["whenCanBorrow", "whenCanPreempt"]
+    }
     return {
         "namespaceSelector": {},
         "cohortName": chance.choice(cohorts),
@@ -144,7 +146,10 @@ def job_manifest(job: Json, prefix: str = "") -> Json:
     container = {"name": "main", "image": "busybox:1.37", "command": ["sleep", "100000"], "resources": resources}
     pod = {"restartPolicy": "Never", "terminationGracePeriodSeconds": 1, "containers": [container]}
     template = {"metadata": {"annotations": job.get("annotations", {})}, "spec": pod}
-    labels = {"kueue.x-k8s.io/queue-name": prefix + job["queue"], "kueue.x-k8s.io/priority-class": f"p{job['priority']}"}
+    labels = {
+        "kueue.x-k8s.io/queue-name": prefix + job["queue"],
+        "kueue.x-k8s.io/priority-class": f"p{job['priority']}",
+    }
     return {
         "apiVersion": "batch/v1",
         "kind": "Job",

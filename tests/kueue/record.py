@@ -9,6 +9,7 @@ The script needs kubectl and openssl.
 
 import base64
 import json
+import os
 import re
 import signal
 import ssl
@@ -51,11 +52,23 @@ class Cluster:
     def send(self, method: str, path: str, body: Json | None = None) -> Any:
         headers = {"Authorization": f"Bearer {self.server.token}", "Content-Type": "application/json"}
         data = json.dumps(body).encode() if body else None
-        return self.opener.open(urllib.request.Request(f"https://127.0.0.1:{self.server.port}/{path}", data, headers, method=method))
+        return self.opener.open(
+            urllib.request.Request(f"https://127.0.0.1:{self.server.port}/{path}", data, headers, method=method)
+        )
 
     def create(self, text: str) -> None:
-        command = ["kubectl", f"--kubeconfig={self.server.folder}/kubeconfig", f"--cache-dir={self.server.folder}/cache"]
-        subprocess.run([*command, "create", "--validate=false", "-f", "-"], input=text, text=True, check=True, stdout=subprocess.DEVNULL)
+        command = [
+            os.environ.get("SIM_KUBECTL", "kubectl"),
+            f"--kubeconfig={self.server.folder}/kubeconfig",
+            f"--cache-dir={self.server.folder}/cache",
+        ]
+        subprocess.run(
+            [*command, "create", "--validate=false", "-f", "-"],
+            input=text,
+            text=True,
+            check=True,
+            stdout=subprocess.DEVNULL,
+        )
 
     def create_all(self, objects: list[Json]) -> None:
         self.create(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
@@ -106,7 +119,9 @@ def install(cluster: Cluster, components: Path, port: int) -> None:
     """Creates the certificate, the definitions and the webhooks of Kueue."""
     folder = cluster.server.folder
     names = "subjectAltName=IP:127.0.0.1,DNS:kueue-ca,DNS:kueue-webhook-service.kueue-system.svc"
-    subprocess.run(["openssl", "genrsa", "-traditional", "-out", "tls.key"], cwd=folder, check=True, capture_output=True)
+    subprocess.run(
+        ["openssl", "genrsa", "-traditional", "-out", "tls.key"], cwd=folder, check=True, capture_output=True
+    )
     request = f"openssl req -x509 -key tls.key -out tls.crt -days 3650 -subj /CN=kueue-ca -addext {names}"
     subprocess.run(request.split(), cwd=folder, check=True, capture_output=True)
     files = {end: base64.b64encode((folder / f"tls.{end}").read_bytes()).decode() for end in ["crt", "key"]}
@@ -115,7 +130,9 @@ def install(cluster: Cluster, components: Path, port: int) -> None:
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kueue-system"}}
     cluster.create_all([namespace, {"apiVersion": "v1", "kind": "Secret", "metadata": secret, "data": data}])
     for file in sorted((components / "crd/bases").iterdir()):
-        cluster.create(file.read_text())
+        client = {"url": f"https://127.0.0.1:{port}/convert", "caBundle": files["crt"]}
+        conversion = {"strategy": "Webhook", "webhook": {"clientConfig": client, "conversionReviewVersions": ["v1"]}}
+        cluster.create(file.read_text().replace("\nspec:\n", f"\nspec:\n  conversion: {json.dumps(conversion)}\n"))
     webhooks = (components / "webhook/manifests.yaml").read_text()
     service = r"service:\n +name: \S+\n +namespace: \S+\n +path: (\S+)"
     webhooks = re.sub(service, rf"url: https://127.0.0.1:{port}\1\n    caBundle: {files['crt']}", webhooks)
@@ -152,7 +169,9 @@ def real_kueue(programs: Path, operators: Path, strategies: list[str] | None) ->
 def await_webhooks(cluster: Cluster) -> None:
     for _ in range(120):
         try:
-            cluster.send("POST", f"apis/{VERSION}/resourceflavors", histories.of_kueue("ResourceFlavor", "probe")).read()
+            cluster.send(
+                "POST", f"apis/{VERSION}/resourceflavors", histories.of_kueue("ResourceFlavor", "probe")
+            ).read()
             return
         except OSError:
             time.sleep(1)

@@ -127,6 +127,7 @@ mod etcd_failover;
 mod etcd_world;
 mod history_world;
 mod kubelet_world;
+mod kueue;
 mod program;
 mod raft_group;
 mod runs;

@@ -34,8 +34,10 @@ fn explain_prints_the_expected_stories_of_each_scenario() {
     let mut wrong = Vec::new();
     // Large and long runs have no main objects, and a study of the scheduler has no events.
     let has_story = |scenario: &&clustersim_scenario::Shipped| {
-        !matches!(scenario.name, "bench-cluster" | "bench-etcd" | "random-failures" | "year-of-failures")
-            && scenario.text.contains("\"cluster\":")
+        !matches!(
+            scenario.name,
+            "bench-cluster" | "bench-etcd" | "gpu-training" | "random-failures" | "year-of-failures"
+        ) && scenario.text.contains("\"cluster\":")
     };
     for scenario in clustersim_scenario::shipped().iter().filter(has_story) {
         let path = Path::new("tests/stories").join(format!("{}.txt", scenario.name));

@@ -3,12 +3,12 @@
 use clustersim_base::{Duration, Name};
 use serde::{Deserialize, Serialize};
 
-use crate::{Pod, job_set};
+use crate::{Pod, job_set, leader_worker_set};
 
 pub const GANG_ANNOTATION: &str = "clustersim.io/gang";
 pub const GANG_SIZE_ANNOTATION: &str = "clustersim.io/gang-size";
 
-/// The gang of a pod, whatever has made it: a trace, a JobSet or a PodGroup.
+/// The gang of a pod, whatever has made it: a trace, a JobSet, a LeaderWorkerSet or a PodGroup.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Gang {
     /// It is unique within a namespace.
@@ -19,13 +19,19 @@ pub struct Gang {
 
 impl Gang {
     pub fn of(pod: &Pod) -> Option<Gang> {
-        let name = pod.meta.annotation(GANG_ANNOTATION).or(pod.meta.label(job_set::NAME_LABEL)).cloned();
+        let name = pod.meta.annotation(GANG_ANNOTATION).or(pod.meta.label(job_set::NAME_LABEL));
+        let name = name.or(leader_worker_set::leader_of(pod)).cloned();
         let size = pod.meta.annotation(GANG_SIZE_ANNOTATION).and_then(|size| size.parse().ok());
         Some(Gang { name: name.or_else(|| pod.spec.pod_group().map(Name::new))?, size: size.unwrap_or(0) })
     }
 }
 
 impl crate::PodSpec {
+    /// The entries of `resourceClaims`.
+    pub fn resource_claims(&self) -> &[serde_json::Value] {
+        self.rest.get("resourceClaims").and_then(|claims| claims.as_array()).map_or(&[], Vec::as_slice)
+    }
+
     /// The name of the PodGroup with which the pod is scheduled.
     pub fn pod_group(&self) -> Option<&str> {
         self.rest.get("schedulingGroup")?["podGroupName"].as_str()

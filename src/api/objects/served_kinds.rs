@@ -59,7 +59,10 @@ impl ServedKinds {
         ServedKinds::with(manifests.into_iter().flat_map(|object| {
             let uses_claims = object.pod_spec().is_some_and(|spec| spec.uses_claims());
             let of_job_set = object.kind().is_job_set().then_some(Kind::Job);
-            [Some(object.kind()), uses_claims.then_some(Kind::PersistentVolumeClaim), of_job_set].into_iter().flatten()
+            let of_groups = object.kind().is_leader_worker_set().then_some(Kind::StatefulSet);
+            [Some(object.kind()), uses_claims.then_some(Kind::PersistentVolumeClaim), of_job_set.or(of_groups)]
+                .into_iter()
+                .flatten()
         }))
     }
 

@@ -29,6 +29,8 @@ pub enum SuiteRow {
     Seeds,
     /// the pods of trace, placed by the scheduler alone
     Placement,
+    /// 100,000 jobs in 30 queues of Kueue, with the scheduler alone
+    Queues,
     /// 500 nodes, 10,000 pods shrink and grow for a day under Karpenter
     Pools,
     /// the same day under the Cluster Autoscaler
@@ -67,6 +69,7 @@ impl SuiteRow {
         match self {
             SuiteRow::Trace => BenchWork::trace(part(1_000), part(100_000), 12_000),
             SuiteRow::Placement => BenchWork::placement(part(1_000), part(100_000), 12_000),
+            SuiteRow::Queues => BenchWork::queues(part(100_000)),
             SuiteRow::Pools => BenchWork::autoscaled("karpenter", part(500), 86_400),
             SuiteRow::Groups => BenchWork::autoscaled("clusterAutoscaler", part(500), 86_400),
             SuiteRow::Idle => BenchWork::idle(part(1_000), 3_600),
@@ -101,6 +104,7 @@ impl SuiteRow {
             SuiteRow::Year => return only(5.0, Some(0.3)),
             SuiteRow::ControlPlane | SuiteRow::Month => return only(15.0, None),
             SuiteRow::LargeYear => return only(60.0, Some(2.0)),
+            SuiteRow::Queues => return only(5.0, None),
             SuiteRow::Sweep => return only(3.0, None),
             // The first release could only simulate the whole cluster.
             SuiteRow::Placement => [(274.0, Some(1.1)), (6.0, None), (6.0, None)],

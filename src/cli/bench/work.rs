@@ -103,6 +103,38 @@ impl BenchWork {
         BenchWork { text: Some(scenario.to_string()), ..BenchWork::shipped("placement.json") }.with_summary()
     }
 
+    /// Jobs of 1 to 32 GPUs at a load of 90 %, in 5 cohorts of 6 queues that borrow and preempt.
+    pub fn queues(jobs: u64) -> BenchWork {
+        let manifest = |kind: &str, name: &str, spec: serde_json::Value| {
+            let version = "kueue.x-k8s.io/v1beta2";
+            json!({ "manifest": { "apiVersion": version, "kind": kind, "metadata": { "name": name }, "spec": spec } })
+        };
+        let mut workload = vec![manifest("ResourceFlavor", "gpu", json!({}))];
+        for number in 0..30 {
+            let name = format!("team-{number}");
+            let flavor = json!({ "name": "gpu", "resources": [{ "name": "nvidia.com/gpu", "nominalQuota": 64 }] });
+            let spec = json!({
+                "namespaceSelector": {},
+                "cohortName": format!("group-{}", number / 6),
+                "preemption": { "withinClusterQueue": "LowerPriority", "reclaimWithinCohort": "Any" },
+                "resourceGroups": [{ "coveredResources": ["nvidia.com/gpu"], "flavors": [flavor] }],
+            });
+            workload.push(manifest("ClusterQueue", &name, spec));
+            workload.push(manifest("LocalQueue", &name, json!({ "clusterQueue": name })));
+        }
+        let mut stream = Seed(1).stream("trace");
+        let mut rows = "name,queue,priority,gpus,arrival,duration\n".to_owned();
+        for number in 0..jobs {
+            let gpus = [1, 1, 1, 2, 2, 4, 8, 8, 16, 32][stream.index(10)];
+            let [queue, priority, duration] = [30, 3, 6_800].map(|bound| stream.below(bound));
+            rows += &format!("job-{number},team-{queue},{priority},{gpus},{},{}\n", number * 15, 60 + duration);
+        }
+        let files = json!({ "jobs": rows });
+        let trace = json!({ "format": "csv", "pods": "jobs", "files": files, "nodeSize": {}, "schedulerAlone": {} });
+        let scenario = json!({ "version": 1, "name": "queues", "cluster": {}, "workload": workload, "trace": trace });
+        BenchWork { text: Some(scenario.to_string()), ..BenchWork::shipped("queues.json") }.with_summary()
+    }
+
     /// A running cluster with 30 pods per node that loses a node.
     pub fn cluster(nodes: u64) -> BenchWork {
         BenchWork::shipped("bench-cluster").set("cluster.nodes[0].count", nodes).set("workload[0].copies", nodes)

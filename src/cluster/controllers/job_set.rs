@@ -43,7 +43,7 @@ fn is_in(job: &Job, replicated_jobs: &[clustersim_base::Name]) -> bool {
         || job.meta.label(REPLICATED_JOB_LABEL).is_some_and(|name| replicated_jobs.contains(name))
 }
 
-fn delete(stored: &Stored, out: &mut Requests<Key>) {
+pub(crate) fn delete(stored: &Stored, out: &mut Requests<Key>) {
     let meta = stored.object.meta();
     if !meta.is_deleting() {
         let options =
@@ -52,7 +52,7 @@ fn delete(stored: &Stored, out: &mut Requests<Key>) {
     }
 }
 
-fn update(stored: &Stored, object: Object, part: Part, out: &mut Requests<Key>) {
+pub(crate) fn update(stored: &Stored, object: Object, part: Part, out: &mut Requests<Key>) {
     out.send(Verb::Update { object: Arc::new(object), part, revision: Some(stored.revision) });
 }
 

@@ -28,6 +28,7 @@ pub mod history;
 pub mod job;
 mod job_set;
 mod kueue;
+mod leader_worker_set;
 mod load_balancer;
 pub mod manager;
 pub mod namespace;
@@ -200,9 +201,12 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
         all.push(Adapter::boxed(volumes::Resizer::new(config.volume_provision_time)));
         all.push(Adapter::boxed(role_aggregation::RoleAggregationController));
     }
-    // The real controller of JobSets may connect to an open cluster.
+    // The real controllers of these kinds may connect to an open cluster.
     if let Some(kind) = config.kinds.iter().find(|kind| kind.is_job_set() && !config.kinds.is_open()) {
         all.push(Adapter::boxed(job_set::JobSetController::new(*kind)));
+    }
+    if let Some(kind) = config.kinds.iter().find(|kind| kind.is_leader_worker_set() && !config.kinds.is_open()) {
+        all.push(Adapter::boxed(leader_worker_set::LeaderWorkerSetController::new(*kind)));
     }
     if let Some(installation) = &config.kueue {
         all.push(Adapter::boxed(kueue::KueueController::new(installation.clone(), &config.kinds)));

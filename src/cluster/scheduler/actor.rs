@@ -32,7 +32,7 @@ use super::pods::PodInfo;
 use super::profile::{Profile, Profiles};
 use super::queue::{BACKOFF_TICK, ClusterEvent, Delays, QueuedPod, SchedulingQueue};
 use super::snapshot::{Snapshot, is_spread_by_default};
-use super::{Config, Explained, PodVolumes};
+use super::{Config, Explained, PodVolumes, devices};
 
 /// Index of the rate limiter for all requests except leader election.
 const CLIENT: usize = 0;
@@ -108,7 +108,7 @@ impl Scheduler {
             server,
             limits: vec![(config.client_qps_milli, config.client_burst), (0, 0)],
             timeout: Duration::ZERO,
-            reflect: watched(&config.kinds).map(|kind| (kind, Scope::all())).collect(),
+            reflect: watched(&config.kinds).chain(optional_kinds(&config)).map(|kind| (kind, Scope::all())).collect(),
         };
         Scheduler {
             queue: SchedulingQueue::new(delays(&config), Time::ZERO),
@@ -188,6 +188,12 @@ pub fn watched(kinds: &ServedKinds) -> impl Iterator<Item = Kind> {
         .chain(controllers)
         .chain([Kind::PodDisruptionBudget, Kind::Pod])
         .chain(of_volumes)
+}
+
+/// The kinds of devices and of gangs, if the cluster has them.
+fn optional_kinds(config: &Config) -> impl Iterator<Item = Kind> {
+    let of_devices = devices::KINDS.into_iter().filter(|_| config.has_devices);
+    of_devices.chain(config.pod_groups).filter(|kind| config.kinds.contains(kind))
 }
 
 /// The identity in leader election. It differs for each incarnation and after each loss of the
@@ -354,6 +360,7 @@ impl Scheduler {
         let Some((_, Some(queued))) = self.cycle.take() else { return };
         out.because(queued.cause);
         self.record_explanation(&queued.info, out);
+        let Some(queued) = self.schedule_with_gang(now, queued, out) else { return };
         let profile = self.profiles.profile_for(queued.info.spec()).expect("a queued pod has a scheduler profile");
         match decide(profile, &queued.info, &self.snapshot, &mut self.sampling, &mut self.ties) {
             Decision::Node(slot) => {
@@ -524,12 +531,13 @@ impl Scheduler {
                     };
                 self.queue.on_event(now, event, &self.snapshot, &self.profiles, change.cause);
             }
+            kind if Some(kind) == self.config.pod_groups => self.pod_group_changed(now, change),
             kind => {
                 match &change.new {
                     Some(stored) => self.snapshot.set(&stored.object),
                     None => self.snapshot.remove(change.object()),
                 }
-                if kind.is_of_volumes() {
+                if kind.is_of_volumes() || devices::KINDS.contains(&kind) {
                     let event = match (&change.old, &change.new) {
                         (None, Some(new)) => ClusterEvent::StorageAdded(&new.object),
                         (Some(old), Some(new)) => ClusterEvent::StorageChanged { old: &old.object, new: &new.object },
@@ -700,6 +708,7 @@ mod binding;
 mod events;
 mod evicting;
 mod external;
+mod pod_groups;
 mod registration;
 #[cfg(test)]
 mod tests;

@@ -296,7 +296,7 @@ pub(super) fn message(
 }
 
 /// The message of PostFilter. The plugin DynamicResources runs before DefaultPreemption. It has
-/// nothing to free, because only pods without resource claims are modelled.
+/// nothing to free, because a claim has devices only while a pod uses it.
 pub(super) fn post_filter_message(
     preemption: &Preemption,
     chosen: Option<&Nomination>,

@@ -12,7 +12,7 @@
 //! - [`study`]: runs the scheduler alone on a [`trace`].
 //! - [`external`] and [`extensions`]: a user's own program, and a user's own plugins.
 //!
-//! Not modelled: dynamic resources, extenders.
+//! Not modelled: extenders.
 //!
 //! Invariants:
 //! - A pod is assumed on at most one node. It is not in the queue while it is assumed.
@@ -23,6 +23,7 @@ mod actor;
 mod classes;
 mod columns;
 mod decide;
+pub mod devices;
 mod explain;
 pub mod extensions;
 pub mod external;
@@ -93,6 +94,10 @@ pub struct Config {
     /// If set, the scheduler alone orders whole jobs as a batch scheduler does.
     pub discipline: Option<study::timed::Discipline>,
     pub extensions: extensions::Extensions,
+    /// Whether the scheduler allocates the devices of ResourceSlices.
+    pub has_devices: bool,
+    /// The kind PodGroup, if its feature gate is on.
+    pub pod_groups: Option<clustersim_objects::Kind>,
     /// Record every rejection reason and score for these pods. Used to explain a run; it does not
     /// change the run.
     pub explained: Option<Explained>,
@@ -127,6 +132,8 @@ impl Default for Config {
             external: None,
             discipline: None,
             extensions: Default::default(),
+            has_devices: false,
+            pod_groups: None,
             explained: None,
             kinds: ServedKinds::default(),
             awaited_nodes: 0,

@@ -137,7 +137,7 @@ fn is_plain(info: &PodInfo) -> bool {
 }
 
 fn is_constrained(info: &PodInfo) -> bool {
-    info.has_constraints() || !info.shape.requests.scalars.is_empty()
+    info.has_constraints() || !info.shape.requests.scalars.is_empty() || !info.spec().resource_claims().is_empty()
 }
 
 /// A node in the heap with its load when it was inserted. If the load has grown since, the node is

@@ -164,6 +164,13 @@ impl Profiles {
             if let Some(policy) = &config.policy {
                 *profile = profile.clone().with_policy(policy);
             }
+            if config.has_devices {
+                profile.filters.push(crate::plugins::plugin(
+                    PluginId::DynamicResources,
+                    &profile.arguments,
+                    config.version,
+                ));
+            }
             profile.filters.extend(config.extensions.filters.iter().cloned());
             profile.scores.extend(config.extensions.scores.iter().cloned());
         }

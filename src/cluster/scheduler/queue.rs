@@ -38,7 +38,7 @@ pub enum ClusterEvent<'a> {
     },
     /// A bound pod is gone, or the assumption about a pod was dropped.
     PodRemoved(&'a PodInfo),
-    /// An object for volumes was created, for example a claim.
+    /// An object for volumes or devices was created, for example a claim.
     StorageAdded(&'a Object),
     StorageChanged {
         old: &'a Object,

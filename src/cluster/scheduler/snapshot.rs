@@ -18,6 +18,7 @@ use clustersim_objects::{
 use hashbrown::HashTable;
 
 use super::classes::{ClassId, ClassKey, Classes, Terms};
+use super::devices::{self, Devices};
 use super::nodes::{NodeTable, Slot};
 use super::pods::{PodInfo, Shapes};
 use super::profile::Profile;
@@ -65,6 +66,7 @@ pub struct Snapshot {
     /// Number of counted pods by priority.
     priorities: SortedMap<i64, u32>,
     volumes: Volumes,
+    devices: Devices,
     /// Results of plugins that later cycles can reuse.
     tables: RefCell<ResultTables>,
 }
@@ -96,6 +98,10 @@ impl Snapshot {
 
     pub fn volumes(&self) -> &Volumes {
         &self.volumes
+    }
+
+    pub fn devices(&self) -> &Devices {
+        &self.devices
     }
 
     pub fn classes(&self) -> &Classes {
@@ -174,6 +180,7 @@ impl Snapshot {
                 self.budgets.insert(object.key(), object.clone());
             }
             _ if object.kind().is_of_volumes() => self.volumes.set(object),
+            _ if devices::KINDS.contains(&object.kind()) => self.devices.set(object),
             _ if is_spread_by_default(object.kind()) => {
                 let meta = object.meta();
                 if let Some(selector) = object.workload().and_then(|workload| workload.selector) {
@@ -206,6 +213,7 @@ impl Snapshot {
                 self.budgets.remove(&object.key());
             }
             _ if object.kind().is_of_volumes() => self.volumes.remove(object),
+            _ if devices::KINDS.contains(&object.kind()) => self.devices.remove(object),
             _ if is_spread_by_default(object.kind()) => {
                 let kind = Name::new(object.kind().name());
                 self.controllers.remove(&(kind, meta.namespace.clone(), meta.name.clone()));
@@ -283,6 +291,7 @@ impl Snapshot {
         }
         *self.priorities.entry(info.shape.priority).or_insert(0) += 1;
         self.volumes.count(&info, true);
+        self.devices.add_pod(&info, node);
         let slot = self.nodes.add_pod(node, info);
         let info = self.nodes.info(slot).pods.last().expect("a pod was just added to the node");
         let class = self.classes.add(info.pod(), info.shape.has_pod_affinity, slot);
@@ -312,6 +321,7 @@ impl Snapshot {
     pub fn remove_pod(&mut self, key: &Key) -> bool {
         let Some((placed, at)) = self.find(key, stable_hash(key)) else { return false };
         self.remove_placed(placed, at);
+        self.devices.remove_pod(key);
         true
     }
 
@@ -319,6 +329,7 @@ impl Snapshot {
     pub fn take_pod(&mut self, key: &Key) -> Option<(PodInfo, Name)> {
         let (placed, at) = self.find(key, stable_hash(key))?;
         let node = self.nodes.info(placed.slot).name.clone();
+        self.devices.remove_pod(key);
         Some((self.remove_placed(placed, at), node))
     }
 

@@ -1,9 +1,8 @@
 //! Finds the mistakes for which Kueue refuses a manifest (`pkg/webhooks`), and the fields that are
 //! not simulated.
 
-use clustersim_objects::Object;
 use clustersim_objects::print::look::Look;
-use serde_json::Value;
+use clustersim_objects::{Object, simulated_fields};
 
 use super::KueueKind;
 use super::specs::{ClusterQueueSpec, CohortSpec, ResourceGroupSpec, Victims};
@@ -32,29 +31,7 @@ pub fn unknown_fields(object: &Object) -> (Vec<String>, Vec<&'static str>) {
         Some(KueueKind::WorkloadPriorityClass | KueueKind::Workload) | None => return Default::default(),
     };
     let known = Vec::from_iter(lists.iter().flat_map(|list| list.split_whitespace()));
-    let mut unknown = Vec::new();
-    collect_unknown(object.field("spec"), "", &known, &mut unknown);
-    unknown.dedup();
-    (unknown, known)
-}
-
-fn collect_unknown(value: &Value, path: &str, known: &[&str], unknown: &mut Vec<String>) {
-    for item in value.list("") {
-        collect_unknown(item, path, known, unknown);
-    }
-    for (name, inner) in value.pairs("") {
-        let path = format!("{path}{name}");
-        let is_empty = inner.is_null() || inner.as_array().is_some_and(Vec::is_empty);
-        if is_empty || known.contains(&path.as_str()) {
-            continue;
-        }
-        let prefix = format!("{path}.");
-        if known.iter().any(|known| known.starts_with(&prefix)) {
-            collect_unknown(inner, &prefix, known, unknown);
-        } else {
-            unknown.push(path);
-        }
-    }
+    (simulated_fields::beyond(object.field("spec"), &known), known)
 }
 
 /// The mistakes in one of Kueue's objects whose fields have the right types.
@@ -155,7 +132,7 @@ fn check_groups(groups: &[ResourceGroupSpec], has_parent: bool, is_queue: bool, 
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::tests::object;

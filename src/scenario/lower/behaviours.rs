@@ -38,17 +38,14 @@ impl Lowering<'_> {
         let mut behaviours = BTreeMap::new();
         for (name, behaviour) in &scenario.behaviours {
             let path = at("behaviours", name);
-            let jobs = self.jobs_of_job_set(name);
-            for job in &jobs {
-                let lowered = self.of_workload(job.name(), behaviour, &path);
-                if !scenario.behaviours.contains_key(job.name()) {
-                    behaviours.insert(of_one(job), lowered);
-                }
+            let parts = self.parts_of_gang(name);
+            for part in parts.iter().filter(|it| it.name() == name || !scenario.behaviours.contains_key(it.name())) {
+                behaviours.insert(of_one(part), self.of_workload(part.name(), behaviour, &path));
                 if !self.errors.is_empty() {
                     break;
                 }
             }
-            if !jobs.is_empty() {
+            if !parts.is_empty() {
                 continue;
             }
             let key = self.behaviour_key(name, &path);

@@ -11,7 +11,6 @@ use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object};
 
 use super::{GIVEN_NAMESPACES, Lowering};
-use crate::undecided::Undecided;
 
 impl Lowering<'_> {
     /// A cluster has Kueue if it has a ClusterQueue. A served one is left to the real Kueue.
@@ -21,20 +20,8 @@ impl Lowering<'_> {
             let configuration = self.kueue_configuration();
             Arc::new(Installation { setup: Setup::read(configuration, &mut self.objects.values().map(|it| &**it)) })
         });
-        for object in Vec::from_iter(self.objects.values().cloned()) {
-            if installation.is_some() {
-                self.doubt_queue(&object);
-            }
-            if let Some(rule) = Undecided::of_queue(&object, installation.as_deref())
-                && !self.is_imported(&object.key())
-            {
-                let name = &object.meta().name;
-                self.doubt(
-                    &object.key(),
-                    "spec",
-                    format!("the pods of {name} {}, and {}", rule.predicate(), rule.gap()),
-                );
-            }
+        for object in Vec::from_iter(self.objects.values().filter(|_| installation.is_some()).cloned()) {
+            self.doubt_queue(&object);
         }
         installation
     }
@@ -64,7 +51,7 @@ impl Lowering<'_> {
     fn kueue_configuration(&mut self) -> Configuration {
         let Some(config_map) = self.objects.values().find(|object| configuration::is_in(object)).cloned() else {
             let message = "no manifest has the Configuration of Kueue: fair sharing and waitForPodsReady are off";
-            self.assume(if self.has_dump { "imported" } else { "workload" }, message.to_owned());
+            self.assume("", message.to_owned());
             return Configuration::default();
         };
         let text = config_map.field("data")[configuration::KEY].text("");

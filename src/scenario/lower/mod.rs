@@ -10,9 +10,10 @@ mod expectation_words;
 mod expectations;
 pub(crate) mod external;
 pub(super) mod faults;
+mod gangs;
 mod gates;
 mod images;
-mod job_sets;
+mod installed;
 mod kueue;
 mod maintenance;
 mod members;
@@ -300,9 +301,7 @@ impl Lowering<'_> {
         // Lower steps before everything that may refer to the objects that they apply.
         let mut steps = self.steps(&scenario.steps);
         let written_steps = steps.len();
-        self.kueue = self.installation();
-        timings.controllers.kueue = self.kueue.clone();
-        timings.apiserver.kueue = self.kueue.clone();
+        self.install(scenario, &mut timings);
         let replay = self.replay(scenario, cluster, &mut parts).unwrap_or_default();
         self.lower_cloud(scenario, cluster, &mut timings);
         let mut gates = SortedMap::new();

@@ -34,7 +34,7 @@ impl Trace {
 }
 
 /// A node on which each pod fits. A parallel machine is divided among `count` nodes.
-fn node_for(pods: &PodRows, size: &TraceNodeSize, count: Option<u64>) -> NodeRow {
+fn node_for(pods: &PodRows, size: &TraceNodeSize, count: Option<u64>, has_quotas: bool) -> NodeRow {
     let shapes = pods.arriving_shapes();
     let most_cpu = shapes.iter().map(|shape| shape.cpu).max().unwrap_or(0) as u64;
     let cores = match pods.processors {
@@ -44,10 +44,10 @@ fn node_for(pods: &PodRows, size: &TraceNodeSize, count: Option<u64>) -> NodeRow
     let cpu = size.cpu.map_or(cores as i64 * 1000, |cpu| cpu.0.milli_value()).min(MOST_AMOUNT);
     let most_gpus = shapes.iter().map(|shape| shape.gpus).max().unwrap_or(0);
     let gpus = size.gpus.map_or(most_gpus, |gpus| gpus as usize);
-    // The GPUs of a node should run out before its CPU.
-    let for_gpus = shapes.iter().filter(|shape| shape.gpus > 0 && size.cpu.is_none() && pods.processors.is_none());
-    let cpu =
-        for_gpus.map(|shape| shape.cpu.saturating_mul((gpus / shape.gpus) as i64)).fold(cpu, i64::max).min(MOST_AMOUNT);
+    // A quota of GPUs is of use only if the nodes have the CPU for it.
+    let for_gpus = shapes.iter().filter(|shape| has_quotas && shape.gpus > 0 && size.cpu.is_none());
+    let cpu = for_gpus.map(|shape| shape.cpu.saturating_mul((gpus / shape.gpus) as i64)).fold(cpu, i64::max);
+    let cpu = cpu.min(MOST_AMOUNT);
     let mut memory = (16 * GIB) as f64;
     for shape in shapes {
         let copies = if shape.cpu > 0 { cpu as f64 / shape.cpu as f64 } else { gpus.max(1) as f64 };
@@ -124,7 +124,7 @@ impl Lowering<'_> {
             return;
         }
         let size = trace.node_size.clone().unwrap_or_default();
-        let node = node_for(pods, &size, trace.node_count);
+        let node = node_for(pods, &size, trace.node_count, self.kueue.is_some());
         let nodes = trace.node_count.unwrap_or_else(|| {
             let for_quotas = self.nodes_of_quotas(&node).min(pods.rows.len() as u64);
             let for_load = if for_quotas > 0 { for_quotas } else { count_for(pods, &node) };

@@ -33,7 +33,7 @@ use super::cluster::policy::has_scores;
 use super::trace_objects::{Setting, job_of, job_set_of, put_into_queue, replicated_job};
 use super::{Lowering, MAX_DURATION, MAX_PODS};
 use crate::file::{self, Scenario, Trace};
-use crate::undecided::Undecided;
+use crate::undecided::Installed;
 use crate::units::format_duration;
 
 /// The default image of the pods. Every node has it.
@@ -105,9 +105,9 @@ impl Lowering<'_> {
         let checkpoints = self.checkpoints(trace);
         let resubmits = trace.resubmit || checkpoints.is_some() || self.kueue.is_some();
         let pods = TracePods { pods, resubmits, checkpoints, gpu_resource: setting.gpu_resource, ..objects };
-        if let Some(rule) = pods.templates.first().and_then(|pod| Undecided::of_queue(pod, self.kueue.as_deref())) {
-            let message = format!("the pods of the trace {}, and {}", rule.predicate(), rule.gap());
-            self.warn(Concern::Undecided(TRACE_LABEL.1.to_owned()), "trace.annotations", message);
+        let installed = Installed { kueue: self.kueue.is_some(), ..Installed::default() };
+        if let Some(rule) = pods.templates.first().and_then(|pod| installed.lack_for(pod)) {
+            self.warn(Concern::Undecided(TRACE_LABEL.1.to_owned()), "trace.annotations", rule.sentence("the trace"));
         }
         if !is_alone {
             return self.applied(&text, pods);

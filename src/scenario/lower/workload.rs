@@ -177,7 +177,7 @@ impl Lowering<'_> {
         let leaves_out = self.leave_out(&read.refusals);
         let mut placed = Manifests { warnings: read.warnings, refusals: read.refusals, ..Manifests::default() };
         super::cloud::node_pools::correct_warnings(&mut placed.warnings);
-        self.correct_job_set_warnings(&mut placed.warnings);
+        self.correct_gang_warnings(&mut placed.warnings);
         // Static pods have other names in the API: see `mirror_pod`.
         let is_static = path_of_document.starts_with("cluster");
         for (object, (path, place)) in read.objects.into_iter().zip(read.places) {
@@ -211,7 +211,7 @@ impl Lowering<'_> {
                     self.never_created.remove(&key);
                     self.homeless(&key, file, place, &path);
                     self.places.insert(key.clone(), (file.to_owned(), place));
-                    self.note_job_set(&object);
+                    self.note_gang(&object);
                     self.refer(&object, file, node, path_of_document, &path);
                     self.objects.insert(key, object.clone());
                     placed.objects.push(object);
@@ -276,7 +276,7 @@ impl Lowering<'_> {
             let (concern, (file, place)) = (Concern::Workload(key.kind().qualified_name()), self.place(path));
             let mut found = vec![Warning { concern, file, place, path: path.to_owned(), message }];
             super::cloud::node_pools::correct_warnings(&mut found);
-            self.correct_job_set_warnings(&mut found);
+            self.correct_gang_warnings(&mut found);
             found.into_iter().for_each(|warning| self.add_warning(warning));
         }
         self.note_node_pool(&new, written);

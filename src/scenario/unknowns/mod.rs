@@ -9,7 +9,7 @@ use clustersim_manifest::{Concern, Warning};
 use clustersim_simulator::engine::plan::{Plan, Unknowns};
 
 use crate::custom_kinds::{CustomKinds, without_covered};
-use crate::undecided::Undecided;
+use crate::undecided::{Installed, Undecided};
 
 /// The unknowns of a plan that was lowered with these warnings.
 pub(crate) fn of(plan: &Plan, warnings: &[Warning], kinds: &CustomKinds) -> Unknowns {
@@ -17,13 +17,13 @@ pub(crate) fn of(plan: &Plan, warnings: &[Warning], kinds: &CustomKinds) -> Unkn
     let may_be_doubt = |warning: &&Warning| is_doubt(warning) || matches!(warning.concern, Concern::CustomKind(_));
     let (mut doubts, _) = without_covered(plan, warnings.iter().filter(may_be_doubt).cloned().collect(), kinds);
     doubts.retain(|warning| is_doubt(&warning));
-    let kueue = plan.timings.controllers.kueue.as_deref();
+    let installed = Installed::of(&plan.timings);
     let mut undecided = SortedSet::new();
     for doubt in &doubts {
         if let Concern::Undecided(name) = &doubt.concern {
             let named = plan.manifests().filter(|object| object.meta().name == **name);
             let held_back =
-                named.filter(|object| Undecided::in_cluster(object, kueue).is_some_and(Undecided::decides_start));
+                named.filter(|object| Undecided::in_cluster(object, installed).is_some_and(Undecided::decides_start));
             undecided.extend(held_back.map(|object| object.key()));
         }
     }

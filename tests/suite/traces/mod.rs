@@ -1,5 +1,6 @@
 //! Traces with times: how they end, how their nodes fail, and what their reports say.
 
+mod jobs;
 mod policies;
 mod queueing;
 
@@ -64,7 +65,7 @@ fn assert_valid_schedule(record: &Record) {
     }
     done.sort_unstable();
     assert_eq!(done, Vec::from_iter(0..40));
-    assert_eq!(BatchPods::of(&model).unwrap().waits.0.len(), 40);
+    assert_eq!(BatchPods::of(&model).unwrap().waits.0.len(), 35, "five gangs of two, and thirty pods");
     assert!(record.held());
 }
 

@@ -194,6 +194,24 @@ fn backfilling_starts_gangs_together_and_never_delays_the_first_job() {
 
 #[test]
 #[ignore = "policies: needs python3"]
+fn the_built_in_easy_starts_each_job_when_the_example_does() {
+    for_seeds(5, |seed| {
+        let mut chance = clustersim_base::random::Seed(seed).stream("jobs");
+        let mut rows = "name,cpu,nodes,arrival,duration,estimate\n".to_owned();
+        for job in 0..60 {
+            let [nodes, duration, margin] = [5, 900, 600].map(|bound| 1 + chance.below(bound));
+            rows += &format!("j{job:02},{},{nodes},{},{duration},{}\n", 4 * nodes, 173 * job, duration + margin + 5);
+        }
+        let desk = Desk::new(&rows);
+        desk.example("backfill", "t.csv --nodes=8", &[]);
+        let run = sim(&desk.0, &["run", "t.csv", "--nodes=8", "--set=policy=easy", "--no-plots", "--out=easy"]);
+        assert_eq!(status(&run), 0, "{run:?}");
+        assert_eq!(desk.read("easy/batch-jobs.csv"), desk.read("a/batch-jobs.csv"));
+    });
+}
+
+#[test]
+#[ignore = "policies: needs python3"]
 fn fair_shares_preempt_for_a_queue_that_has_nothing() {
     for mode in ["seed=1", WHOLE_CLUSTER] {
         let desk = Desk::new("name,cpu,arrival,duration,queue\na,2,20,900,big\nb,2,21,900,big\nc,2,30,10,small\n");

@@ -14,6 +14,7 @@
 //! a real server refuses as too expensive.
 
 pub mod admission;
+pub mod devices;
 mod estimate;
 mod kubernetes;
 mod library;

@@ -166,7 +166,10 @@ impl Queueing {
 
 /// The reasons in one sentence.
 pub fn holds_in_words(holds: &[Hold]) -> String {
-    Vec::from_iter(holds.iter().map(Hold::to_string)).join("; ")
+    // Each pod set adds to the lack of quota, so the last one has the sum.
+    let is_outdated =
+        |at: usize| matches!(holds[at], Hold::Quota { .. }) && holds[at + 1..].iter().any(|it| it.is_like(&holds[at]));
+    Vec::from_iter((0..holds.len()).filter(|at| !is_outdated(*at)).map(|at| holds[at].to_string())).join("; ")
 }
 
 impl fmt::Display for Queueing {

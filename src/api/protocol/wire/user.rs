@@ -97,6 +97,7 @@ const CONTROLLER_ACCOUNTS: &[&str] = &[
     "ttl-after-finished-controller",
     "jobset-controller-manager",
     "kueue-controller-manager",
+    "lws-controller-manager",
 ];
 
 /// The account of a built-in controller. It is small, since each request has it.

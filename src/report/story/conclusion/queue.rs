@@ -59,7 +59,8 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
                     holds_in_words(holds)
                 ));
             }
-            (QueueStep::Admitted { .. }, Some((_, first, waiting))) => {
+            (QueueStep::Admitted { .. }, Some((_, first, _))) => {
+                let (.., waiting) = earlier[earlier.len() - 1];
                 let [from, until] = [first.at, entry.at].map(|at| since(record, at));
                 sentences.push(format!("At {until}, the job was {last}"));
                 sentences.push(format!("From {from} on, it had been {waiting}"));

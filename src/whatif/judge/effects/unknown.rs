@@ -5,7 +5,7 @@ use clustersim_analysis::model::path_name;
 use clustersim_base::SortedSet;
 use clustersim_base::words::span_rounded_up as span;
 use clustersim_objects::{Key, Kind, Pod};
-use clustersim_scenario::undecided::Undecided;
+use clustersim_scenario::undecided::{Installed, Undecided};
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::plan::imported::{CustomController, ObjectName};
 
@@ -100,8 +100,7 @@ fn not_modelled(run: &ObservedRun, key: &Key) -> Option<Finding> {
             "the controller that sets them is not modelled",
         )
     } else {
-        let rule = Undecided::in_cluster(object, run.experiment.plan.timings.controllers.kueue.as_deref())
-            .filter(|_| creates)?;
+        let rule = Undecided::in_cluster(object, Installed::of(&run.experiment.plan.timings)).filter(|_| creates)?;
         (Risk::CustomController, format!("new pods of {name} {}", rule.predicate()), rule.gap())
     };
     Some(Finding::unknown(risk, key, summary, cause))
