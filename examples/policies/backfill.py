@@ -1,7 +1,8 @@
 """Gangs with EASY backfilling, for pods that ask only for resources.
 
 Jobs start by priority and then by arrival, each with all its pods at once. The first job that must wait gets a
-reservation. A later job may pass it if, by the estimates, that does not delay the reservation.
+reservation. A later job may pass it if, by the estimates, that does not delay the reservation. With the scheduler alone,
+a gang that loses a pod begins again as a whole.
 
 sim run jobs.csv -- python3 backfill.py
 """
@@ -18,6 +19,8 @@ free: Room = {}
 waiting: dict[str, dict] = {}
 running: dict[str, dict] = {}  # each with its node and its expected end
 started_gangs: set[str] = set()
+interrupted: set[str] = set()  # the pods that ran, and may come back
+stopping: dict[str, str] = {}  # the gang of each pod that must come back before that gang starts
 
 
 def place(pods: list[dict], *rooms: Room) -> dict[str, str]:
@@ -57,11 +60,26 @@ def complete_jobs() -> list[list[dict]]:
         jobs.setdefault(("gang", pod["gang"]) if "gang" in pod else ("pod", name), []).append(pod)
     # A gang that begins again lacks the pods that have done their work.
     ready = [job for job in jobs.values() if len(job) >= job[0].get("gangSize", 1) or job[0]["gang"] in started_gangs]
+    ready = [job for job in ready if job[0].get("gang") not in stopping.values()]
     return sorted(ready, key=lambda job: -job[0]["priority"])
 
 
-def decide(now: float) -> list[dict]:
+def stop_broken_gangs() -> list[dict]:
+    """Preempts the rest of each gang from which a pod has come back."""
     decisions = []
+    for name in sorted(interrupted & waiting.keys()):
+        interrupted.remove(name)
+        stopping.pop(name, None)
+        gang = waiting[name].get("gang")
+        for other, pod in running.items():
+            if gang and pod.get("gang") == gang and other not in stopping:
+                stopping[other] = gang
+                decisions.append({"preempt": {"pod": other, "for": name}})
+    return decisions
+
+
+def decide(now: float) -> list[dict]:
+    decisions = stop_broken_gangs()
     reservation = None
     for job in complete_jobs():
         end = now + max(pod.get("estimate", math.inf) for pod in job)
@@ -91,7 +109,8 @@ for line in sys.stdin:
             started_gangs.add(event.get("gang", ""))
         elif kind == "ended":
             waiting.pop(event["pod"], None)
-            running.pop(event["pod"], None)
+            if running.pop(event["pod"], None) and event["reason"] != "succeeded":
+                interrupted.add(event["pod"])
         if "free" in event and event.get("schedulable", node in free):
             free[node] = Counter(event["free"])
         else:

@@ -1,7 +1,7 @@
 //! The jobs of a run: those of a trace, other pods without a controller, and the pods of Jobs.
 //!
-//! A gang is one job, and so is a Job in a queue of Kueue. It waits while any of its pods does. A job
-//! that is interrupted and begins again counts once, with the sum of its waits. Otherwise
+//! A gang is one job, and so is a Job in a queue of Kueue. It waits while any of its pods does. A
+//! job that is interrupted and begins again counts once, with the sum of its waits. Otherwise
 //! preemptions would make the mean look better.
 
 use clustersim_base::ranks::percentile;
@@ -67,7 +67,8 @@ pub struct BatchJob {
     running: Duration,
     /// The end of the last wait that [`BatchJob::wait`] includes.
     waited_until: Time,
-    /// The work that its pods have kept, and their time from the first start on, in weighted seconds.
+    /// The work that its pods have kept, and their time from the first start on, in weighted
+    /// seconds.
     kept: f64,
     spent: f64,
 }
@@ -123,8 +124,8 @@ impl BatchJob {
         attempts
     }
 
-    /// A pod weighs as much as its GPUs. Its CPU counts a millionth of that, so it only decides in a
-    /// trace without GPUs.
+    /// A pod weighs as much as its GPUs. Its CPU counts a millionth of that, so it only decides in
+    /// a trace without GPUs.
     fn add_work(&mut self, model: &Model, pod: &Pod, ended: Time, attempts: &mut Attempts) {
         let weight = pod.requests.map_or(1.0, |it| it.gpu_milli as f64 + it.cpu_milli.max(1) as f64 * 1e-6);
         let Some(since) = attempts.ran_until.or(pod.started) else { return };
@@ -202,7 +203,8 @@ fn is_finite(key: &Key) -> bool {
 impl BatchPods {
     /// Whether the run has a trace, and no other pods.
     pub fn is_only_trace(model: &Model) -> bool {
-        BatchPods::of(model).is_some_and(|it| it.firsts_of_trace.len() + it.replaced.len() == model.pods.len())
+        let of_trace = BatchPods::of(model).map_or(0, |it| it.firsts_of_trace.len() + it.replaced.len());
+        of_trace > 0 && of_trace == model.pods.len()
     }
 
     /// Whether a workload is a Job that only lets a pod of a trace begin again. Its pods are

@@ -79,7 +79,10 @@ pub fn built_in(api_version: &str, name: &str) -> Option<Kind> {
 
 pub fn of_kueue(api_version: &str, name: &str) -> Option<Kind> {
     let is_in_group = group_of(api_version) == clustersim_kueue::setup::GROUP;
-    is_in_group.then(|| Kind::find(api_version, name)).flatten().filter(|kind| KueueKind::of(*kind).is_some())
+    is_in_group
+        .then(|| clustersim_objects::kinds::data::CustomKinds::default().find(api_version, name))
+        .flatten()
+        .filter(|kind| KueueKind::of(*kind).is_some())
 }
 
 /// Whether the simulated components create the objects of this kind themselves.

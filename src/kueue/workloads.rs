@@ -174,9 +174,10 @@ impl Kueue {
         self.workload(id).try_grant().is_some_and(|grant| grant.eviction.is_some())
     }
 
-    /// Whether a topology has placed this pod of a job, now or under an earlier admission.
-    pub fn has_placed(&self, id: WorkloadId, pod: &PodSpec) -> bool {
-        let is_placed = self.workload(id).try_grant().is_none_or(|grant| !grant.domains.is_empty());
+    /// Whether a topology has placed this pod of a job, now or under an earlier admission. `None`
+    /// stands for a job that is gone.
+    pub fn has_placed(&self, id: Option<WorkloadId>, pod: &PodSpec) -> bool {
+        let is_placed = id.and_then(|id| self.workload(id).try_grant()).is_none_or(|grant| !grant.domains.is_empty());
         let mut leaves = self.setup.flavors.iter().filter_map(|flavor| flavor.levels.last());
         is_placed && leaves.any(|level| pod.node_selector.contains_key(level))
     }

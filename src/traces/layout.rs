@@ -1,7 +1,7 @@
 //! Finds the columns of a CSV file of jobs or pods, and reads one row.
 
 use clustersim_base::{Duration, Name};
-use clustersim_scheduler::policies::WHOLE_GPU;
+use clustersim_scheduler::policies::{MOST_GPUS, WHOLE_GPU};
 
 use crate::Findings;
 use crate::cells::Cells;
@@ -223,7 +223,7 @@ impl Layout {
         let unit = column.unit.unwrap_or(WHOLE_GPU as u64) as f64;
         let thousandths = values::decimal(cells.text(column)).map(|number| (number * unit).round() as i64);
         let (count, milli) = match (self.get(Field::GpuMilli), thousandths) {
-            (Some(milli), _) => (cells.whole(column, MOST_OF_ROW), cells.whole(milli, i64::MAX).min(WHOLE_GPU)),
+            (Some(milli), _) => (cells.whole(column, MOST_GPUS as i64), cells.whole(milli, i64::MAX).min(WHOLE_GPU)),
             (None, Some(share @ ..WHOLE_GPU)) => (1, share),
             (None, Some(all)) if column.unit.is_some() => {
                 ((all as u64).div_ceil(1000).min(MOST_OF_ROW as u64) as i64, WHOLE_GPU)

@@ -51,16 +51,26 @@ pub fn floor_of(class: Class) -> Option<Floor> {
     }
 }
 
+/// A wait in a queue is no harm by itself, and hardly depends on chance. So a quarter more counts.
+fn waits_longer(measure: &Measure, anyway: Option<&Measure>) -> bool {
+    let usual = anyway.map_or(0.0, |anyway| anyway.amount.value);
+    measure.amount.value > 1.25 * usual + crate::availability::SLOW.as_secs_f64()
+}
+
 impl Course {
     /// What is worse than in the `other` course of the same time. `max_failed` is the share of a
     /// minute's requests that may fail.
     pub fn worse_than<'c>(&'c self, other: &Course, max_failed: f64) -> Vec<Worsening<'c>> {
         let mut found = Vec::new();
-        for (place @ (kind, subject), measure) in self.harms.iter().filter(|(_, measure)| measure.is_harm) {
+        for (place @ (kind, subject), measure) in &self.harms {
             let whole =
                 Worsening { kind: *kind, subject, object: measure.object.as_ref(), measure, extent: Extent::Amount };
             let anyway = other.harms.get(place);
-            if let Some((key, floor)) = whole.object.zip(floor_of(kind.class())) {
+            if *kind == HarmKind::QueuedSeconds {
+                found.extend(waits_longer(measure, anyway).then_some(whole));
+            } else if !measure.is_harm {
+                continue;
+            } else if let Some((key, floor)) = whole.object.zip(floor_of(kind.class())) {
                 let Some(gauge) = self.gauges.get(key) else { continue };
                 let usual = other.gauges.get(key);
                 if (floor == Floor::Wanted || measure.has_never_served) && ends_worse(gauge, usual) {

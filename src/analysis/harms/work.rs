@@ -124,14 +124,21 @@ impl Measures {
         let resubmitted: Set<usize> =
             BatchPods::of(model).iter().flat_map(|it| it.replaced.values().copied()).collect();
         let is_measured = |pod: &Pod| pod.workload.is_none_or(|workload| BatchPods::only_resubmits(model, workload));
+        // The pods of a gang that begin together wait and restart as one.
+        let mut attempts = Set::default();
         for (position, pod) in model.pods.iter().enumerate().filter(|(_, pod)| is_measured(pod)) {
             // A static pod belongs to its node, as the pod of a DaemonSet does.
             if mirrors.contains(pod.uid) && (pod.deleted.is_some() || model.levels().stops.last_of(pod).is_some()) {
                 continue;
             }
-            self.wait_of(facts, pod);
+            let is_repeated = pod.gang().is_some_and(|gang| !attempts.insert((pod.key.namespace(), gang, pod.created)));
+            if !is_repeated {
+                self.wait_of(facts, pod);
+            }
             let is_replaced = pod.deleted.is_some() && living.contains(pod.key);
-            if resubmitted.contains(&position) {
+            if resubmitted.contains(&position) && is_repeated {
+                continue;
+            } else if resubmitted.contains(&position) {
                 let restarts = self.count(Restarts, TRACE, 1.0).shown_by(model, pod.deleted.map(|it| it.fact));
                 restarts.cases.extend(pod.deleted.map(|it| (it.at, pod.key.clone())));
             } else if !is_replaced && let Some((at, fact)) = self.loss_of(model, pod) {

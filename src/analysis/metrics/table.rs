@@ -315,7 +315,7 @@ table! {
             Harm(Delay, 1.0, 60.0, 5.0, Some(Sign::Job));
         QueuedSeconds: "queued_seconds", "wait in a queue", Seconds,
             "Time for which a job waited in a queue of Kueue",
-            Harm(Delay, 1.0, 60.0, 5.0, None);
+            Harm(Work, 1.0, 60.0, 5.0, None);
         MissedRuns: "missed_runs", "missed runs", Count("runs"),
             "Runs of a CronJob that never got a Job",
             Harm(Work, 2.0, 1.0, 1.0, Some(Sign::Cron));

@@ -60,8 +60,8 @@ fn templates(object: &Object) -> Vec<(PodTemplate, u32)> {
     }
 }
 
-/// What a job asks for, without the changes of an earlier admission. `done` has for each pod set the
-/// number of pods that are no longer needed (`ReclaimablePods`).
+/// What a job asks for, without the changes of an earlier admission. `done` has for each pod set
+/// the number of pods that are no longer needed (`ReclaimablePods`).
 pub fn demand(object: &Object, done: &[u32]) -> Demand {
     let note = AdmissionNote::of(object);
     let mut pod_sets = Vec::new();

@@ -104,8 +104,8 @@ pub struct TraceNodeSize {
     pub cpu: Option<Amount>,
     /// The memory of each node, such as "64Gi". Default: enough that the CPU runs out first.
     pub memory: Option<Amount>,
-    /// The number of GPUs, at most 16. Default: enough for the largest pod, or 8 if that has more than
-    /// 16.
+    /// The number of GPUs, at most 16. Default: enough for the largest pod, or 8 if that has more
+    /// than 16.
     pub gpus: Option<u64>,
 }
 
@@ -228,8 +228,8 @@ pub enum Policy {
     Fifo,
     /// With the scheduler alone: the job with the shortest estimate starts first.
     ShortestFirst,
-    /// With the scheduler alone: EASY backfilling. A job overtakes only if the estimates say that it
-    /// does not delay the first one.
+    /// With the scheduler alone: EASY backfilling. A job overtakes only if the estimates say that
+    /// it does not delay the first one.
     Easy,
     /// With a cluster: the program after `--` on the command line takes all decisions.
     External,

@@ -1,5 +1,5 @@
-//! Turns on the parts of a cluster that its manifests ask for: Kueue, the allocation of devices, and
-//! the scheduling of PodGroups. Pods that need a part which is off make the verdict unsure.
+//! Turns on the parts of a cluster that its manifests ask for: Kueue, the allocation of devices,
+//! and the scheduling of PodGroups. Pods that need a part which is off make the verdict unsure.
 
 use clustersim_base::KubernetesVersion;
 use clustersim_manifest::Concern;

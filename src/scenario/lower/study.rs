@@ -6,13 +6,13 @@ use clustersim_base::Order as _;
 use clustersim_base::digest::Digester;
 use clustersim_base::{Duration, Name};
 use clustersim_manifest::InputError;
-use clustersim_scheduler::policies::{Demand, FreeResources, MOST_MODELS, Models, PolicyMix};
+use clustersim_scheduler::policies::{Demand, FreeResources, MOST_GPUS, MOST_MODELS, Models, PolicyMix};
 use clustersim_scheduler::study::timed::FixedDelays;
 use clustersim_scheduler::study::{ArrivalOrder, Node, Pod, PodArrival, Study};
 use clustersim_simulator::engine::plan::{Expectation, Fault, FaultPlan, Plan, Predicate, When};
 use clustersim_traces::nodes::NodeRow;
 use clustersim_traces::pods::{PodRow, Shape};
-use clustersim_traces::{Text, names};
+use clustersim_traces::{Text, line_start, names};
 
 use super::{Lowering, at, short};
 use crate::file::{self, Scenario, Trace, TraceFormat};
@@ -141,6 +141,12 @@ impl Lowering<'_> {
         let (nodes_text, pods_text) = (nodes_text?, pods_text?);
         let mut node_rows = self.trace_nodes(trace, &nodes_text);
         let mut pod_rows = self.trace_pods(trace, &pods_text);
+        if let Some(row) = pod_rows.rows.iter().find(|row| pod_rows.shape(row).gpus > MOST_GPUS) {
+            let message = format!("{} GPUs are too many for one pod", pod_rows.shape(row).gpus);
+            let error = InputError::new(&pods_text.shown, Some(line_start(row.line)), "", message);
+            self.errors.push(error.expecting(format!("at most {MOST_GPUS}, or a \"cluster\" for gangs")));
+            return None;
+        }
         node_rows.order_by(|a, b| a.name.cmp(&b.name));
         let lines = pod_rows.rows.iter().map(|row| (row.name.as_str(), row.line)).collect();
         names::refuse_repeated(&pods_text, lines, "pod", &mut self.findings());

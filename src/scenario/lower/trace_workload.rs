@@ -371,7 +371,8 @@ impl Lowering<'_> {
         Some(replay)
     }
 
-    /// A JobSet for each gang, with the arrival of its last pod. The pods get the names of its Jobs.
+    /// A JobSet for each gang, with the arrival of its last pod. The pods get the names of its
+    /// Jobs.
     fn job_sets(&mut self, text: &Text, trace: &mut TracePods) -> Vec<(Time, Arc<Object>)> {
         let mut job_sets = Vec::new();
         for (position, members) in trace.gangs().into_iter().enumerate() {

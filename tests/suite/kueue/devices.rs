@@ -47,7 +47,7 @@ fn a_pod_waits_for_a_device_and_what_is_not_simulated_is_unsure() {
     let one = json!({ "deviceClassName": "gpu" });
     let desk = Desk::with_manifests(&manifests(2, one.clone()));
     assert_eq!(desk.says(run, 0, &["no harm found"]).stdout, desk.says(run, 0, &[]).stdout);
-    Desk::with_manifests(&manifests(3, one)).says(run, 0, &["HARM", "cannot allocate all claims"]);
+    Desk::with_manifests(&manifests(3, one)).says(run, 1, &["HARM", "cannot allocate all claims"]);
     let as_admin = json!({ "deviceClassName": "gpu", "adminAccess": true });
     Desk::with_manifests(&manifests(1, as_admin)).says(run, 4, &["adminAccess is not simulated"]);
     let selectors = json!([{ "cel": { "expression": "device.attributes['gpu.io'].model == 'x'" } }]);

@@ -123,7 +123,7 @@ fn a_job_that_can_never_be_admitted_is_harm_and_what_is_not_simulated_is_unsure(
     for (job, why) in [(job("fit", "a", 5, 30), "than the 4 that"), (job("fit", "c", 1, 30), "no such LocalQueue")] {
         Desk::with_manifests(&[queues(2), vec![job]].concat()).says(
             run,
-            0,
+            1,
             &["HARM: default/fit waited in its queue", why],
         );
     }
@@ -190,7 +190,7 @@ fn a_trace_names_a_wrong_queue_and_a_sweep_varies_a_quota() {
     desk.says(
         &format!("sweep t.csv --cluster=m.json --nodes=2 --seeds=0..2 --vary={quota}=2,4"),
         0,
-        &["mean wait", "5.0 min"],
+        &["mean wait", "301.0 s"],
     );
     fs::write(desk.0.path().join("t.csv"), "name,queue,cpu,arrival,duration\nx,aa,4,0,600\n").unwrap();
     desk.says("run t.csv --cluster=m.json", 2, &["t.csv:2:1", "no LocalQueue is called \"aa\""]);

@@ -2,6 +2,7 @@
 
 use clustersim_analysis::Model;
 use clustersim_analysis::batch::{BatchJob, BatchPods};
+use clustersim_base::maths::exp;
 use clustersim_simulator::engine::Options;
 
 use super::{RANDOM_LOSSES, assert_valid_schedule, plan, random_trace};
@@ -89,7 +90,7 @@ fn the_best_interval_of_checkpoints_is_that_of_young_and_daly() {
     });
     for (every, goodput) in intervals.iter().zip(&goodputs) {
         let per_piece =
-            between_failures * (restart / between_failures).exp() * ((every + takes) / between_failures).exp_m1();
+            between_failures * exp(restart / between_failures) * (exp((every + takes) / between_failures) - 1.0);
         assert!((goodput - every / per_piece).abs() < 0.015, "{every}: {goodput} against {}", every / per_piece);
         assert!(*goodput <= goodputs[2], "{goodputs:?}");
     }

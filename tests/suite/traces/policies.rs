@@ -190,6 +190,10 @@ fn backfilling_starts_gangs_together_and_never_delays_the_first_job() {
     let model = Model::new(&record);
     let bound = model.pods.iter().map(|pod| pod.bound.unwrap().0.since(model.start).as_secs());
     assert_eq!(Vec::from_iter(bound), [0, 102, 102, 154, 4]);
+    let desk = Desk::new("name,cpu,nodes,arrival,duration\ntrain,8,2,0,3600\n");
+    let record = desk.example("backfill", "t.csv --nodes=3 --lose=node/worker-1@30m", &[]);
+    let model = Model::new(&record);
+    assert_eq!(Vec::from_iter(model.pods.iter().map(|pod| pod.is_interrupted())), [true, true, false, false]);
 }
 
 #[test]

@@ -71,9 +71,14 @@ impl KueueController {
             for (key, stored) in cache.pods_on(&stored.object.meta().name) {
                 let owner = parts::owner(&stored.object, &self.kinds);
                 let job = self.jobs.get(key).or_else(|| self.jobs.get(owner.as_ref()?));
-                let counts = |pod: &&Pod| {
-                    !pod.status.phase.is_terminal() && !job.is_some_and(|job| self.kueue.has_placed(job.id, &pod.spec))
+                let has_lost_job = owner.as_ref().is_some_and(|owner| {
+                    let is_job = owner.kind() == Kind::Job || owner.kind().is_job_set();
+                    is_job && cache.get(owner).is_none_or(|job| parts::has_ended(&job.object))
+                });
+                let is_placed = |pod: &Pod| {
+                    (job.is_some() || has_lost_job) && self.kueue.has_placed(job.map(|it| it.id), &pod.spec)
                 };
+                let counts = |pod: &&Pod| !pod.status.phase.is_terminal() && !is_placed(pod);
                 if let Some(pod) = stored.object.as_pod().filter(counts) {
                     room.add(&pod.spec);
                 }

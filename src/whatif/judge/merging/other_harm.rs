@@ -9,6 +9,7 @@ use clustersim_analysis::members::Remainder;
 use clustersim_analysis::metrics::HarmKind;
 use clustersim_analysis::model::path_name;
 use clustersim_analysis::origin::Origin;
+use clustersim_base::words::span;
 use clustersim_base::{Duration, Order, Set};
 use clustersim_objects::{Key, Kind};
 use clustersim_report::answer::sentence;
@@ -67,6 +68,15 @@ pub fn add_other_harms(Merging { run, runs, difference, found }: &mut Merging) {
             continue;
         }
         let (report, answer) = runs.told();
+        if let (HarmKind::QueuedSeconds, Some(job)) = (worse.kind, worse.object) {
+            let reason = worse.measure.fact.and_then(|fact| report.model.record.facts[fact].fact.what.queueing());
+            let why = reason.map(|reason| format!("it was {reason}")).unwrap_or_default();
+            let wait = span(Duration::from_secs(worse.measure.amount.value as u64));
+            let end = if worse.measure.lasts { ", until the end" } else { "" };
+            let summary = format!("{} waits longer in its queue: {wait} in all{end}", worse.subject);
+            found.push(Finding::of_workload(Class::OtherHarm, job, summary, why).detailed("queued-seconds"));
+            continue;
+        }
         let is_it = |harm: &&Harm| harm.kind == worse.kind && harm.subject == worse.subject;
         let Some(harm) = answer.harms.iter().filter(is_it).find(|harm| !is_by_chance(run, harm)) else { continue };
         let class = if harm.is_blockage() { Class::Blocked } else { Class::OtherHarm };

@@ -55,7 +55,8 @@ impl Backlog {
         jobs.push_back((rank, pod));
     }
 
-    /// The next first job of a line whose smallest pod has room. This spares most scheduling cycles.
+    /// The next first job of a line whose smallest pod has room. This spares most scheduling
+    /// cycles.
     pub fn next_fitting(&self, after: Option<Rank>, has_room: impl Fn(&Resources) -> bool) -> Option<(Rank, usize)> {
         let mut later = self.heads.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
         let (_, head) = later.find(|(_, head)| has_room(&head.least))?;

@@ -99,9 +99,15 @@ impl Timed<'_> {
         }
     }
 
+    /// Whether the other pods of a gang stop with one that is interrupted. An external policy
+    /// decides that itself, unless checkpoints or admissions belong to the whole job.
+    pub(super) fn stops_gangs(&self) -> bool {
+        self.dialogue.is_none() || self.trace.checkpoints.is_some() || self.holds_arrivals
+    }
+
     /// Removes a pod at once, and with it the others of its job.
     pub(super) fn lose(&mut self, pod: usize) -> Members {
-        let mut lost = self.members(pod);
+        let mut lost = if self.stops_gangs() { self.members(pod) } else { Members::from_iter([pod]) };
         lost.retain(|member| {
             self.interrupt(*member) || (*member == pod && self.arrivals[pod].stage == Stage::Stopping)
         });

@@ -299,7 +299,9 @@ impl<'p> Timed<'p> {
                     if self.interrupt(victim) {
                         self.plan(Duration::ZERO, victim, Happening::Preempted(preemptor, slot));
                         self.plan(self.delays.stop, victim, Happening::Removed);
-                        self.stop(now, victim);
+                        if self.stops_gangs() {
+                            self.stop(now, victim);
+                        }
                     }
                 }
             }

@@ -2,7 +2,8 @@
 //!
 //! A job that fits nowhere is tried again when a node gets room for one of its pods: the highest
 //! priority first, and then the longest wait. That is enough because the pods of a trace have no
-//! constraints about each other, and never preempt. A gang gets nodes for all its pods, or for none.
+//! constraints about each other, and never preempt. A gang gets nodes for all its pods, or for
+//! none.
 
 use clustersim_base::{Duration, Name, Time, stable_hash};
 

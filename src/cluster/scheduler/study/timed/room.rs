@@ -81,8 +81,8 @@ impl Room {
         self.total.holds(sum)
     }
 
-    /// For each pod, the first of `nodes` that has room for it, here and in `also`. `None` unless all
-    /// pods fit.
+    /// For each pod, the first of `nodes` that has room for it, here and in `also`. `None` unless
+    /// all pods fit.
     pub fn first_fit(&self, also: Option<&Room>, nodes: &[Slot], pods: &[&Needs]) -> Option<Vec<Slot>> {
         let mut chosen: Vec<Slot> = Vec::with_capacity(pods.len());
         // By position in `nodes`.

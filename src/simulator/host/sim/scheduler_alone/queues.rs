@@ -1,5 +1,5 @@
-//! Hosts Kueue while the scheduler runs alone. Each job of the trace is a workload, and its pods are
-//! held until it is admitted. The facts about a job are those of its first pod.
+//! Hosts Kueue while the scheduler runs alone. Each job of the trace is a workload, and its pods
+//! are held until it is admitted. The facts about a job are those of its first pod.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
