@@ -21,6 +21,7 @@ use super::lower::GIVEN_NAMESPACES;
 use super::manifest_files::{self, ManifestFile, Refused};
 use super::units::{format_duration, parse_duration};
 use super::{Loaded, Source, is_manifest, load_with, load_with_kinds, read_file, shipped};
+use crate::lower::gangs::needed_parts;
 
 /// When the manifests are applied. All nodes are Ready by then.
 const APPLY_AT: Duration = Duration::from_secs(30);
@@ -159,13 +160,14 @@ impl Plain<'_> {
         let before = cluster.as_ref().map_or(0, |cluster| cluster.plan.manifests().count());
         let applied = checked.manifests().skip(before).filter(|object| own.contains(&*object.meta().name));
         let applied: SortedMap<Key, &Object> = applied.map(|object| (object.key(), object)).collect();
-        let work = applied.values().filter_map(|object| known_work(object)).max().unwrap_or_default();
+        let has_parts = checked.served.is_none() && !self.kinds.has_controllers;
+        let (applied, work) = expected_work(applied.into_values(), &checked, has_parts);
         if work.as_secs() >= 30 {
             let duration = parse_duration(scenario["duration"].as_str().unwrap_or_default()).unwrap_or_default();
             scenario["duration"] = format_duration(duration + Duration::from_secs(work.as_secs() / 30 * 30)).into();
         }
         let budgets = Vec::from_iter(checked.manifests().filter(|it| it.kind() == Kind::PodDisruptionBudget));
-        for object in applied.into_values() {
+        for object in &applied {
             let may_spare_pods = !self.losses.is_empty() && has_members(object, &budgets);
             append(&mut scenario, "expectations", expectations(object, may_spare_pods, &mut notes));
         }
@@ -492,6 +494,40 @@ fn has_members(workload: &Object, budgets: &[&Object]) -> bool {
     let has_budget = budgets.iter().any(|budget| budget.covers(workload));
     let is_member_set = workload.kind().has_stable_identity() || workload.meta().annotation(NEEDS_MAJORITY).is_some();
     workload.kind().is_scalable() && workload.pods() > 1 && (is_member_set || has_budget)
+}
+
+/// The objects from which something is expected, and the time that they need. Kueue resumes its
+/// jobs, perhaps one after the other.
+fn expected_work<'a>(
+    applied: impl Iterator<Item = &'a Object>,
+    plan: &Plan,
+    has_parts: bool,
+) -> (Vec<Object>, Duration) {
+    const LONGEST_QUEUE: Duration = Duration::from_secs(7 * 86_400);
+    const BETWEEN_JOBS: Duration = Duration::from_secs(10);
+    let mut all = Vec::new();
+    let mut longest = Duration::ZERO;
+    let mut in_queues = Duration::ZERO;
+    for object in applied {
+        let mut as_created = object.clone();
+        let kueue = plan.timings.controllers.kueue.as_ref();
+        kueue.iter().for_each(|kueue| kueue.mutate(&mut as_created));
+        let is_queued = kueue.is_some_and(|kueue| kueue.framework_of(&as_created).is_some());
+        let mut own = if has_parts { needed_parts(object) } else { Vec::new() };
+        own.push(object.clone());
+        let work = own.iter().filter_map(known_work).max().unwrap_or_default();
+        longest = longest.max(work);
+        if is_queued {
+            in_queues = (in_queues + work.max(Duration::from_secs(60)) + BETWEEN_JOBS).min(LONGEST_QUEUE);
+            for part in &mut own {
+                if let Object::Job(job) = part {
+                    job.spec.suspend = None;
+                }
+            }
+        }
+        all.append(&mut own);
+    }
+    (all, longest.max(in_queues))
 }
 
 /// The implied expectations about an object. None if it runs no pods of its own.

@@ -119,7 +119,7 @@ impl Undecided {
     /// What the simulation lacks.
     pub fn gap(self) -> &'static str {
         match self {
-            Undecided::Devices => "the run has no ResourceSlices from which it could allocate them",
+            Undecided::Devices => "the run lacks ResourceSlices that it can simulate",
             Undecided::Queue => "the run lacks its quotas",
             Undecided::QueueOption => "only those for the queue, the priority and the topology are modelled",
             Undecided::Gang => "the simulated scheduler places each pod by itself",

@@ -40,9 +40,11 @@ impl Course {
             }
         }
         let measures = Measures::within(analysis, Scope { since: begin, is_live: false }, None);
-        for (place, mut measure) in
-            measures.all.into_iter().filter(|(_, measure)| measure.is_harm || !measure.periods.is_empty())
-        {
+        for (place, mut measure) in measures.all {
+            let is_wait = place.0 == HarmKind::QueuedSeconds;
+            if !measure.is_harm && measure.periods.is_empty() && !is_wait {
+                continue;
+            }
             if keep_cases(&mut measure, &|at, _| at >= begin) {
                 course.harms.insert(place, measure);
             }

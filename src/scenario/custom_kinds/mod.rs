@@ -54,6 +54,8 @@ pub struct CustomKinds {
     own: Rows,
     /// Whether [`CustomKinds::add_stand_ins`] adds none.
     is_off: bool,
+    /// Whether real controllers may connect. JobSets and LeaderWorkerSets are then left to them.
+    pub(crate) has_controllers: bool,
 }
 
 impl std::fmt::Debug for CustomKinds {
@@ -153,7 +155,7 @@ impl CustomKinds {
             let own = crate::read_file(file, file.as_ref()).and_then(|text| row::read(file, &text));
             rows.extend(own.map_err(|error| vec![error])?);
         }
-        Ok(CustomKinds { own: rows, is_off: false })
+        Ok(CustomKinds { own: rows, ..CustomKinds::default() })
     }
 
     /// Whether the user has given rows.
@@ -164,7 +166,7 @@ impl CustomKinds {
     /// The same for a cluster to which real controllers may connect. It gets stand-ins only if the
     /// user has given rows.
     pub fn for_real_controllers(self) -> CustomKinds {
-        CustomKinds { is_off: !self.has_own_rows(), ..self }
+        CustomKinds { is_off: !self.has_own_rows(), has_controllers: true, ..self }
     }
 
     /// `kind` is `KIND.GROUP`.

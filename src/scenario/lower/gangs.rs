@@ -24,6 +24,23 @@ fn parts_of(object: &Object) -> Vec<Object> {
     jobs.into_iter().flatten().map(|(_, job)| job.into()).collect()
 }
 
+/// Those of [`parts_of`] that must be available, or complete, if the object is to succeed.
+pub(crate) fn needed_parts(object: &Object) -> Vec<Object> {
+    let mut parts = parts_of(object);
+    parts.iter_mut().for_each(|part| part.meta_mut().owner_references = Default::default());
+    if let Some(JobSetSpec { success_policy: policy, .. }) = JobSetSpec::of(object) {
+        let targets = &policy.target_replicated_jobs;
+        let is_target =
+            |job: &Object| job.meta().label(job_set::REPLICATED_JOB_LABEL).is_some_and(|it| targets.contains(it));
+        parts.retain(|job| targets.is_empty() || is_target(job));
+        // No single Job has to complete if any of several will do.
+        if policy.operator == job_set::SuccessOperator::Any && parts.len() > 1 {
+            parts.clear();
+        }
+    }
+    parts
+}
+
 impl Lowering<'_> {
     /// Corrects the reader's warnings, which take these kinds for any custom ones.
     pub fn correct_gang_warnings(&self, warnings: &mut Vec<Warning>) {

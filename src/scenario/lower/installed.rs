@@ -37,18 +37,20 @@ impl Lowering<'_> {
         }
     }
 
-    /// Returns whether any node has devices.
+    /// Returns whether there are devices, and the scheduler can allocate them as a real one does.
     fn install_devices(&mut self) -> bool {
         if self.objects.keys().all(|key| key.kind() != devices::SLICE) {
             return false;
         }
         let all: Vec<&Object> = self.objects.values().map(|object| &**object).collect();
         let gaps = Vec::from_iter(all.iter().filter_map(|object| Some((object.key(), devices::gap(object, &all)?))));
-        for (key, gap) in gaps {
-            self.doubt(&key, "spec", format!("{key}: {gap}"));
+        for (key, gap) in &gaps {
+            self.doubt(key, "spec", format!("{key}: {gap}"));
         }
-        self.now_simulated(&devices::KINDS, &["resourceClaims", "resources.claims"]);
-        true
+        if gaps.is_empty() {
+            self.now_simulated(&devices::KINDS, &["resourceClaims", "resources.claims"]);
+        }
+        gaps.is_empty()
     }
 
     /// Returns the kind PodGroup if a manifest has it.

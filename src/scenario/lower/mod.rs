@@ -10,7 +10,7 @@ mod expectation_words;
 mod expectations;
 pub(crate) mod external;
 pub(super) mod faults;
-mod gangs;
+pub(crate) mod gangs;
 mod gates;
 mod images;
 mod installed;

@@ -138,7 +138,7 @@ impl Experiment {
 
 /// What is known about the run without the changes when they begin.
 enum Baseline {
-    /// Without requests and faults, it is not simulated. It could only excuse harm.
+    /// Without requests, faults and queues, it is not simulated. It could only excuse harm.
     Constant,
     Simulated(Start),
 }
@@ -146,7 +146,8 @@ enum Baseline {
 impl Baseline {
     fn new(run: &ObservedRun) -> Baseline {
         let Experiment { plan, own_end, question, .. } = run.experiment;
-        match plan.traffic.is_empty() && own_end.is_none() && !question.exact {
+        let has_queues = plan.timings.controllers.kueue.is_some();
+        match plan.traffic.is_empty() && own_end.is_none() && !question.exact && !has_queues {
             true => Baseline::Constant,
             false => Baseline::Simulated(Start::new(run)),
         }

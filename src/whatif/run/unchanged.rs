@@ -89,7 +89,8 @@ impl Start {
         with: &Course,
         shared: &SharedRun,
     ) -> Result<Course, NoAnswer> {
-        let may_save = !experiment.question.exact;
+        // The waits in queues grow with the length of a run, even at rest.
+        let may_save = !experiment.question.exact && plan.timings.controllers.kueue.is_none();
         if self.is_idle && may_save {
             let at_rest = with.at_rest();
             if at_rest.gauges.values().all(|gauge| gauge.last().ready >= gauge.last().needed) {

@@ -26,6 +26,18 @@ fn a_job_set_begins_again_as_a_whole() {
     assert_eq!((train.pods, model.pods.len(), train.interruptions, train.has_ended), (3, 6, 1, true));
 }
 
+#[test]
+fn a_job_set_in_plain_manifests_must_complete() {
+    for (cpu, status) in [("1", 0), ("500", 1)] {
+        let mut job = job_spec(2, 30);
+        job["template"]["spec"]["containers"][0]["resources"]["requests"]["cpu"] = cpu.into();
+        let spec = json!({ "replicatedJobs": [{ "name": "workers", "template": { "spec": job } }] });
+        let version = "jobset.x-k8s.io/v1alpha2";
+        let job_set = json!({ "apiVersion": version, "kind": "JobSet", "metadata": { "name": "train" }, "spec": spec });
+        Desk::with_manifests(&[job_set]).says("run m.json --no-plots", status, &["train-workers-0"]);
+    }
+}
+
 fn leader_worker_set(image: &str) -> Value {
     let template = json!({ "spec": { "containers": [{ "name": "main", "image": image }] } });
     let spec = json!({ "replicas": 2, "leaderWorkerTemplate": { "size": 3, "workerTemplate": template } });

@@ -244,4 +244,6 @@ fn the_admitted_jobs_of_a_dump_hold_their_quota() {
     desk.says("run m.json --no-plots --out=o", 0, &["default/waiting waited in its queue", "lacks 2 cpu"]);
     desk.write("owner.json", &job("owner", "b", 2, 600));
     desk.says("run owner.json --cluster=m.json --no-plots --out=p", 0, &["Kueue decided on 1 preemption"]);
+    desk.write("unused.json", &of_kueue("LocalQueue", "c", json!({ "clusterQueue": "b" })));
+    desk.says("whatif m.json --apply=unused.json", 0, &["no harm found"]);
 }
