@@ -3,6 +3,7 @@
 use std::hash::{Hash, Hasher};
 
 use clustersim_base::{Name, Order, Set, SortedMap, StableHasher, Time, stable_hash};
+use clustersim_kueue::setup::KueueKind;
 use clustersim_manifest::{InputError, Place};
 use clustersim_objects::imported::INVENTED_UID;
 use clustersim_objects::imported::defect;
@@ -162,6 +163,11 @@ impl ImportState {
 /// Replaces the names in all objects, files and figures of usage.
 pub fn mask(dump: &mut Dump) -> Mask {
     let mut mask = Mask::new(super::autoscaling::provider(dump).is_some());
+    // Kueue's own labels and values would be replaced too, so its queues would find no jobs.
+    for item in dump.items.values_mut() {
+        let is_queue = item.kept.take_if(|(kind, _)| KueueKind::of(*kind).is_some()).is_some();
+        item.is_not_modelled |= is_queue;
+    }
     for (_, text) in dump.items.values_mut().filter_map(|item| item.kept.as_mut()) {
         let mut object = tree(text);
         mask.object(&mut object);

@@ -1,7 +1,7 @@
 //! Searches the table for a finding whose judge knows no advice that helps.
 //!
 //! Only the gravest finding of a single question gets this search, which tries up to 24 changes in
-//! about 3 s. A cluster with more than 1,000 objects gets none.
+//! about 3 s. A cluster with Kueue, or with more than 1,000 objects, gets none.
 
 use std::sync::Arc;
 
@@ -43,7 +43,10 @@ pub fn try_table(experiment: &Experiment, answer: &mut Answer, jobs: usize) -> R
     let is_open =
         |it: &&Finding| it.class.verdict() <= Verdict::Harm && lacks_advice(it) && it.name.risk != Risk::Overload;
 
-    let Some(finding) = answer.findings.first().filter(is_open).filter(|_| super::is_small(experiment)) else {
+    // A job that no queue ever admits waits no longer with the change, so a trial would pass.
+    let has_queues = experiment.plan.timings.controllers.kueue.is_some();
+    let is_searched = !has_queues && super::is_small(experiment);
+    let Some(finding) = answer.findings.first().filter(is_open).filter(|_| is_searched) else {
         return Ok(());
     };
     let record = crate::record(experiment, finding.seeds[0])?;

@@ -204,7 +204,8 @@ fn a_what_if_of_a_smaller_quota_says_who_waits_longer() {
     let scenario = json!({ "version": 1, "name": "s", "duration": "10m", "cluster": cluster, "workload": entries(queues(2)), "steps": steps });
     let desk = Desk::with("s.json", &scenario);
     desk.write("less.json", &queues(0)[3]);
-    desk.says("whatif s.json --apply=less.json", 1, &["default/second", "in its queue"]);
+    let answer = desk.says("whatif s.json --apply=less.json", 1, &["default/second", "in its queue"]);
+    assert!(!printed(&answer).contains("Patch:"), "{}", printed(&answer));
 }
 
 #[test]
@@ -246,4 +247,6 @@ fn the_admitted_jobs_of_a_dump_hold_their_quota() {
     desk.says("run owner.json --cluster=m.json --no-plots --out=p", 0, &["Kueue decided on 1 preemption"]);
     desk.write("unused.json", &of_kueue("LocalQueue", "c", json!({ "clusterQueue": "b" })));
     desk.says("whatif m.json --apply=unused.json", 0, &["no harm found"]);
+    desk.says("import m.json --mask --out=masked.json", 0, &["Not modelled"]);
+    desk.says("check masked.json", 0, &[]);
 }
