@@ -135,7 +135,7 @@ impl Setup {
         is_kueues || matches!(kind, Kind::Namespace | Kind::PriorityClass)
     }
 
-    /// Of several objects with one name, the last counts.
+    /// If several objects have the same name, this reads only the last one.
     pub fn read(configuration: Configuration, objects: &mut dyn Iterator<Item = &Object>) -> Setup {
         let mut setup = Setup { configuration, ..Setup::default() };
         let mut queues: SortedMap<Name, ClusterQueueSpec> = SortedMap::new();

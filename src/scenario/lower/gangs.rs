@@ -24,7 +24,7 @@ fn parts_of(object: &Object) -> Vec<Object> {
     jobs.into_iter().flatten().map(|(_, job)| job.into()).collect()
 }
 
-/// Those of [`parts_of`] that must be available, or complete, if the object is to succeed.
+/// Returns the Jobs that a JobSet must complete, or the StatefulSets of a LeaderWorkerSet.
 pub(crate) fn needed_parts(object: &Object) -> Vec<Object> {
     let mut parts = parts_of(object);
     parts.iter_mut().for_each(|part| part.meta_mut().owner_references = Default::default());
